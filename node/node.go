@@ -66,8 +66,9 @@ type Node struct {
 // adapterAPI has the calls that only this module's adapters need, which get it from adapter.Of.
 type adapterAPI struct{ *Node }
 
-// adapterHandle keeps the name of the embedded field unexported.
-type adapterHandle = adapter.Handle[adapterAPI]
+// adapterHandle keeps the name of the embedded field unexported. With a struct as its type argument, every package that
+// uses a Node would compile a wrapper for each of Node's methods.
+type adapterHandle = adapter.Handle[*adapterAPI]
 
 // runState is the part of a Node that Open starts and Close stops.
 type runState struct {
@@ -86,7 +87,7 @@ type runState struct {
 func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	o = o.withDefaults()
 	n := &Node{life: new(lifetime.Lifetime), log: o.Logger, assemblies: new(assemble.Jobs), runState: new(runState)}
-	n.adapterHandle = adapter.NewHandle(adapterAPI{n})
+	n.adapterHandle = adapter.NewHandle(&adapterAPI{n})
 	n.webSent = new(atomic.Int64)
 	n.clocks, n.visits = new(p2phost.Clocks), new(ticketaddr.Visits)
 	n.network, n.private, n.joins, n.began = o.Network, len(o.PSK) > 0, len(o.Bootstrap) > 0, time.Now()

@@ -14,7 +14,8 @@ import (
 // closes both.
 func (n *Node) Public() *Node {
 	view := *n
-	view.public, view.adapterHandle = true, adapter.NewHandle(adapterAPI{&view})
+	view.public = true
+	view.adapterHandle = adapter.NewHandle(&adapterAPI{&view})
 	return &view
 }
 

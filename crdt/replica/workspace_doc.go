@@ -131,7 +131,7 @@ func (d *privateDoc) noteTeam(team *workspace.Team, key workspace.Key) {
 	r := d.replica
 	sp := r.spaces.enter(key, func(sp *space) {
 		sp.team.Store(team)
-		sp.index.Store(d)
+		sp.handle.Store(&Workspace{d, sp})
 		switch by, revokes := team.LastChange(); {
 		case by != r.author:
 			sp.due = deferredTime()

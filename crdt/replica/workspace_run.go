@@ -87,7 +87,7 @@ func (r *Replica) repeatPass(ctx context.Context, wake <-chan struct{}, pass fun
 // findIndexes loads the indexes that documents name and that have no record, since an earlier release has stored them.
 func (r *Replica) findIndexes(ctx context.Context) {
 	for _, sp := range r.spaces.list() {
-		if sp.index.Load() != nil {
+		if sp.workspace() != nil {
 			continue
 		}
 		for _, d := range r.allDocs() {

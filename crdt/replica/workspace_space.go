@@ -34,8 +34,8 @@ type spaces struct {
 // Its methods may be called under a document's lock.
 type space struct {
 	key      workspace.Key
-	index    atomic.Pointer[privateDoc]     // nil while it is not here
-	team     atomic.Pointer[workspace.Team] // as the index on disk has it; set before index, and never cleared
+	handle   atomic.Pointer[Workspace]      // nil while the index is not here
+	team     atomic.Pointer[workspace.Team] // as the index on disk has it; set before handle, and never cleared
 	searched atomic.Bool                    // see Workspace.loadUnlisted
 	naming   lock.Mutex                     // held while a document is entered in the index
 	fetching lock.Mutex                     // held while Run fetches documents, and while they are forgotten
@@ -90,8 +90,10 @@ func (x *spaces) leave(d *privateDoc) {
 	if sp := d.place.space.Load(); sp != nil {
 		x.enter(sp.key, func(sp *space) {
 			delete(sp.docs, d.id)
-			sp.index.CompareAndSwap(d, nil)
-			if len(sp.docs) == 0 && sp.index.Load() == nil {
+			if w := sp.workspace(); w != nil && w.index == d {
+				sp.handle.Store(nil)
+			}
+			if len(sp.docs) == 0 && sp.workspace() == nil {
 				delete(x.byKey, sp.key)
 			}
 		})
@@ -120,10 +122,7 @@ func (sp *space) workspace() *Workspace {
 	if sp == nil {
 		return nil
 	}
-	if index := sp.index.Load(); index != nil {
-		return &Workspace{index, sp}
-	}
-	return nil
+	return sp.handle.Load()
 }
 
 // admits reports whether the documents may sync with a device. Without a team, their own members decide. It takes no lock.

@@ -21,9 +21,9 @@ func (f *Finder) findCopy(o *state.Object, version []int, c Cursor) (pos int, ok
 
 	back := f.doc.Rollback(version, first)
 	if o.Name.Kind == commit.Text {
-		return findCopyIn(back.Letters(o), c)
+		return findCopyIn(state.TextElements(back, o), c)
 	}
-	return findCopyIn(back.Values(o), c)
+	return findCopyIn(state.ListElements(back, o), c)
 }
 
 // copiedInto reports whether an undo has inserted into a text or list from commit first on.

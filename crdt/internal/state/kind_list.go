@@ -151,8 +151,8 @@ func (l *List) Pieces(data []byte) iter.Seq2[[]byte, int] {
 	}
 }
 
-// Values returns a reader of a list's present and deleted values, which are encoded.
-func (f *Rollback) Values(o *Object) *Elements[string] {
+// ListElements returns a reader of a list's present and deleted values, which are encoded.
+func ListElements(f *Rollback, o *Object) *Elements[string] {
 	return &Elements[string]{rollback: f, Object: o, names: o.Names(),
 		Read: func(o *Object, pos, n int) []string { return o.Content.(*List).Part(pos, n) },
 		split: func(op commit.Op) (list []string) {
@@ -168,7 +168,7 @@ func (l *List) track(*history.History, bool) tracker {
 }
 
 func (l *List) recall(f *Rollback, v Revision, _ bool) (tracker, error) {
-	return recallSequence(f.Values(v.Now))
+	return recallSequence(ListElements(f, v.Now))
 }
 
 func (l *List) record(e *edits[string]) { l.edits = e }

@@ -127,8 +127,8 @@ func (t *Text) Pieces(data []byte) iter.Seq2[[]byte, int] {
 	}
 }
 
-// Letters returns a reader of a text's present and deleted code points.
-func (f *Rollback) Letters(o *Object) *Elements[rune] {
+// TextElements returns a reader of a text's present and deleted code points.
+func TextElements(f *Rollback, o *Object) *Elements[rune] {
 	return &Elements[rune]{rollback: f, Object: o, names: o.Names(),
 		Read:  func(o *Object, pos, n int) []rune { return o.Content.(*Text).Part(pos, n) },
 		split: func(op commit.Op) []rune { return []rune(string(op.Data)) }}
@@ -139,7 +139,7 @@ func (t *Text) track(*history.History, bool) tracker {
 }
 
 func (t *Text) recall(f *Rollback, v Revision, _ bool) (tracker, error) {
-	return recallSequence(f.Letters(v.Now))
+	return recallSequence(TextElements(f, v.Now))
 }
 
 func (t *Text) record(e *edits[rune]) { t.edits = e }

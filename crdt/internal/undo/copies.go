@@ -16,9 +16,9 @@ import (
 // align returns the differences between a text or list and its state after the transition.
 func (r *reverting) align(o *state.Object) []sequence.Part {
 	if o.Name.Kind == commit.Text {
-		return alignElements(r, r.Letters(o), r.embedNames(o))
+		return alignElements(r, state.TextElements(r.Rollback, o), r.embedNames(o))
 	}
-	return alignElements(r, r.Values(o), func(value string, _ anchor.Locus) string { return value })
+	return alignElements(r, state.ListElements(r.Rollback, o), func(value string, _ anchor.Locus) string { return value })
 }
 
 // aligning turns contrasts into the parts of a text or list. A survivor is an element that is there

@@ -53,7 +53,7 @@ func (r *reverting) marksAfter(tx *edit.Tx, p *edit.Path) []anchor.Write {
 	// one.
 	at := append(o.Parent.Names(), state.MarksName(p.Name.Key))
 	ideal, idealRegisters := r.marksUnder(o, r.Judge, r.First)
-	letters := ideal.Letters(o)
+	letters := state.TextElements(ideal, o)
 	hunks, err := letters.Hunks()
 	r.Fail(err)
 	x, err := r.texts.Index(o)

@@ -118,12 +118,12 @@ func (r *reverting) object(tx *edit.Tx, p *edit.Path, t *state.WriteSet, now, th
 	case *state.Map:
 		r.keys(tx, p, t, v.Now, v.Then)
 	case *state.Text:
-		replace(r, r.Letters(v.Now), c.Part, func(pos int, old, new []rune) {
+		replace(r, state.TextElements(r.Rollback, v.Now), c.Part, func(pos int, old, new []rune) {
 			tx.Delete(p, pos, len(old))
 			tx.InsertPieces(c, p, pos, []byte(string(new)))
 		})
 	case *state.List:
-		replace(r, r.Values(v.Now), c.Part, func(pos int, old, new []string) {
+		replace(r, state.ListElements(r.Rollback, v.Now), c.Part, func(pos int, old, new []string) {
 			tx.Delete(p, pos, len(old))
 			tx.InsertPieces(c, p, pos, []byte(strings.Join(new, "")))
 		})

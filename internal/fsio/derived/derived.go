@@ -42,7 +42,7 @@ type DB struct {
 
 	mu      sync.RWMutex // guards the following fields and the tables; held across I/O
 	tables  map[string]*Table
-	disk    *disk  // nil until it is needed
+	disk    disk   // nil until it is needed
 	written *bloom // nil unless this process has created the disk
 	changes int    // since the last flush
 	version uint64 // of the disk; it rises with each flush
@@ -126,7 +126,7 @@ func (db *DB) flush() {
 }
 
 // fail discards all tables after a failed read of d, unless another reader has.
-func (db *DB) fail(d *disk) error {
+func (db *DB) fail(d disk) error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	if db.disk == d {

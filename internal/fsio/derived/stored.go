@@ -19,7 +19,7 @@ func share(value string) (s shared) {
 
 // stored is the part of a table that is on the disk. It implements burst.Disk.
 type stored struct {
-	disk   *disk
+	disk   disk
 	prefix string
 }
 
@@ -33,10 +33,10 @@ func (s stored) Get(key string) (shared, error) {
 func (s stored) Len() int { return int(s.disk.size(s.prefix) / entrySize) }
 
 func (s stored) Scan(visit func(string, shared) bool) error {
-	it, err := s.disk.snapshot(s.prefix)
+	snapshot, err := s.disk.snapshot(s.prefix)
 	if err != nil {
 		return err
 	}
-	defer it.Close()
-	return s.disk.visitAll(it, func(key, value string) bool { return visit(key[len(s.prefix):], share(value)) })
+	defer snapshot.close()
+	return snapshot.visitAll(func(key, value string) bool { return visit(key[len(s.prefix):], share(value)) })
 }

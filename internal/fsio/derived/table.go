@@ -4,8 +4,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/p2pnode/p2pnode/internal/base/burst"
 )
 
@@ -168,7 +166,7 @@ func (t *Table) Set(key, value string) {
 func (t *Table) Scan(prefix string, visit func(key, value string) bool) (err error) {
 	// The recent changes and the disk are taken at one moment, since a flush moves entries from one to the other.
 	recent := make(map[string]string)
-	var stored *pebble.Iterator
+	var stored snapshot
 	t.db.mu.RLock()
 	for key, value := range t.recent {
 		if strings.HasPrefix(key, prefix) {
@@ -186,7 +184,7 @@ func (t *Table) Scan(prefix string, visit func(key, value string) bool) (err err
 		return t.db.fail(disk)
 	}
 	if stored != nil {
-		defer stored.Close()
+		defer stored.close()
 	}
 	if state == lost {
 		return ErrLost
@@ -201,7 +199,7 @@ func (t *Table) Scan(prefix string, visit func(key, value string) bool) (err err
 		return nil
 	}
 
-	err = disk.visitAll(stored, func(key, value string) bool {
+	err = stored.visitAll(func(key, value string) bool {
 		key = key[len(t.prefix):]
 		_, changed := recent[key]
 		return changed || visit(key, value)

@@ -46,9 +46,9 @@ func All() []Bug {
 		mixed(Bug{
 			Name: "pin-unwritten", Doc: "a pin is acknowledged but not written",
 			Edits: []Edit{{
-				"node/internal/store/retain/ledger_write.go",
-				"\tif err := b.Commit(ctx); err != nil {\n\t\treturn err\n\t}\n\tl.sum = sum\n",
-				"\tl.sum = sum\n",
+				"node/internal/store/retain/table_write.go",
+				"\tif err := b.Commit(ctx); err != nil {\n\t\treturn err\n\t}\n\tt.sum = sum\n",
+				"\tt.sum = sum\n",
 			}},
 			Shows: "pins",
 		}),

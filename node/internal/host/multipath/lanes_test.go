@@ -19,7 +19,7 @@ import (
 func newLanes(t *testing.T) *lanes {
 	t.Helper()
 	s := New(slog.New(slog.DiscardHandler))
-	h, err := libp2p.New(libp2p.Transport(s.TCP), libp2p.Transport(s.QUIC), libp2p.DisableMetrics(),
+	h, err := libp2p.New(libp2p.Transport(s.TCP()), libp2p.Transport(s.QUIC()), libp2p.DisableMetrics(),
 		libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/udp/0/quic-v1"))
 	if err != nil {
 		t.Fatal(err)

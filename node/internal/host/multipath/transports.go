@@ -21,19 +21,25 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/connstats"
 )
 
-// TCP constructs libp2p's TCP transport. connstats can read its sockets, and set their congestion control.
-func (s *Service) TCP(u transport.Upgrader, resources network.ResourceManager, shared *tcpreuse.ConnMgr) (*tcp.TcpTransport, error) {
-	return tcp.NewTCPTransport(upgrader{u, s}, resources, shared)
+// TCP returns a constructor of libp2p's TCP transport, for libp2p.Transport. connstats can read its sockets, and set their
+// congestion control.
+func (s *Service) TCP() any {
+	return func(u transport.Upgrader, resources network.ResourceManager, shared *tcpreuse.ConnMgr) (*tcp.TcpTransport, error) {
+		return tcp.NewTCPTransport(upgrader{u, s}, resources, shared)
+	}
 }
 
-// QUIC constructs libp2p's QUIC transport.
-func (s *Service) QUIC(key crypto.PrivKey, conns *quicreuse.ConnManager, psk pnet.PSK, gater connmgr.ConnectionGater,
-	resources network.ResourceManager, opts ...libp2pquic.Option) (transport.Transport, error) {
-	t, err := libp2pquic.NewTransport(key, conns, psk, gater, resources, opts...)
-	if err != nil {
-		return nil, err
+// QUIC returns a constructor of libp2p's QUIC transport, for libp2p.Transport. A precise type would have every package
+// that can reach a Service compile quic-go's generic types again.
+func (s *Service) QUIC() any {
+	return func(key crypto.PrivKey, conns *quicreuse.ConnManager, psk pnet.PSK, gater connmgr.ConnectionGater,
+		resources network.ResourceManager, opts ...libp2pquic.Option) (transport.Transport, error) {
+		t, err := libp2pquic.NewTransport(key, conns, psk, gater, resources, opts...)
+		if err != nil {
+			return nil, err
+		}
+		return quicTransport{t.(orderedTransport), s}, nil
 	}
-	return quicTransport{t.(orderedTransport), s}, nil
 }
 
 // orderedTransport has the optional methods of libp2p's QUIC transport.

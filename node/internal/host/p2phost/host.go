@@ -59,7 +59,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	opts = append(opts, connections(o), identity(key), security, smallPeerstore)
 	overTCP, overQUIC := libp2p.Transport(tcp.NewTCPTransport), libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC())
 	if o.Multipath != nil {
-		overTCP, overQUIC = libp2p.Transport(o.Multipath.TCP), libp2p.Transport(o.Multipath.QUIC, handshake.QUIC())
+		overTCP, overQUIC = libp2p.Transport(o.Multipath.TCP()), libp2p.Transport(o.Multipath.QUIC(), handshake.QUIC())
 	}
 	if len(o.PSK) > 0 {
 		opts = append(opts, privateTransports(overTCP, route))

@@ -2,16 +2,12 @@ package retain
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"iter"
-	"sync"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
-	"github.com/ipfs/go-datastore/query"
 )
 
 // Errors of a ledger. Their texts are those of pins, the first kind of root.
@@ -31,104 +27,36 @@ type Record interface{ RootCid() cid.Cid }
 // root's blocks for garbage finds out.
 //
 // A call whose context has ended does not touch the database, which its owner may have closed.
-type Ledger[T Record] struct {
-	state    ds.Batching
-	readOnly bool
-	prefix   ds.Key // of the records
-	sumKey   ds.Key // of the summary
-	watch    func(context.Context, cid.Cid)
-
-	mu  sync.Mutex
-	sum summary
-}
-
-// summary counts the records and XORs their hashes.
-type summary struct {
-	Count  int      `json:"count"`
-	Digest [32]byte `json:"digest"`
-}
-
-func (l *Ledger[T]) key(c cid.Cid) ds.Key { return l.prefix.ChildString(c.String()) }
-
-// fold adds a record to the summary, or takes it out again: XOR is its own inverse.
-func (s *summary) fold(key ds.Key, value []byte, count int) {
-	h := sha256.New()
-	h.Write(key.Bytes())
-	h.Write([]byte{0})
-	h.Write(value)
-	for i, b := range h.Sum(nil) {
-		s.Digest[i] ^= b
-	}
-	s.Count += count
-}
+type Ledger[T Record] struct{ table *table }
 
 // OpenLedger opens the records below prefix, whose summary is at sumKey.
 func OpenLedger[T Record](ctx context.Context, state ds.Batching, readOnly bool, prefix, sumKey string) (*Ledger[T], error) {
-	l := &Ledger[T]{state: state, readOnly: readOnly, prefix: ds.NewKey(prefix), sumKey: ds.NewKey(sumKey)}
-	text, err := state.Get(ctx, l.sumKey)
-	if errors.Is(err, ds.ErrNotFound) {
-		return l, nil
-	}
+	t, err := openTable(ctx, state, readOnly, prefix, sumKey)
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", l.kind(), err)
+		return nil, err
 	}
-	if err := json.Unmarshal(text, &l.sum); err != nil {
-		return nil, fmt.Errorf("open %s: %w: %w", l.kind(), ErrDamaged, err)
-	}
-	return l, nil
+	return &Ledger[T]{t}, nil
 }
 
 // Watch has f called after each change of a record, before the call that made it returns. It must be set before the ledger is used.
-func (l *Ledger[T]) Watch(f func(ctx context.Context, root cid.Cid)) { l.watch = f }
+func (l *Ledger[T]) Watch(f func(ctx context.Context, root cid.Cid)) { l.table.watch = f }
 
 // Get returns the record of a root, or ErrNotKept.
 func (l *Ledger[T]) Get(ctx context.Context, c cid.Cid) (record T, err error) {
-	if err := ctx.Err(); err != nil {
-		return record, err
-	}
-	value, err := l.state.Get(ctx, l.key(c))
-	if errors.Is(err, ds.ErrNotFound) {
-		return record, ErrNotKept
-	}
-	if err == nil {
-		if err = json.Unmarshal(value, &record); err != nil {
-			err = fmt.Errorf("%w: %w", ErrDamaged, err)
-		}
-	}
+	err = l.table.get(ctx, c, &record)
 	return record, err
 }
 
 // List returns all records after proving that they are all there.
 func (l *Ledger[T]) List(ctx context.Context) ([]T, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, fmt.Errorf("list %s: %w", l.kind(), err)
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	res, err := l.state.Query(ctx, query.Query{Prefix: l.prefix.String()})
-	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", l.kind(), err)
-	}
-	defer res.Close()
-
-	// The records must add up to the summary that was written with them. Otherwise one is lost or altered.
-	var (
-		list []T
-		sum  summary
-	)
-	for r := range res.Next() {
-		if r.Error != nil {
-			return nil, fmt.Errorf("list %s: %w", l.kind(), r.Error)
-		}
+	var list []T
+	err := l.table.list(ctx, func(value []byte) error {
 		var record T
-		if err := json.Unmarshal(r.Value, &record); err != nil {
-			return nil, fmt.Errorf("read %s: %w: %w", r.Key, ErrDamaged, err)
-		}
-		sum.fold(ds.RawKey(r.Key), r.Value, 1)
 		list = append(list, record)
-	}
-	if sum != l.sum {
-		return nil, fmt.Errorf("list %s: found %d, expected %d: %w", l.kind(), sum.Count, l.sum.Count, ErrDamaged)
+		return json.Unmarshal(value, &list[len(list)-1])
+	})
+	if err != nil {
+		return nil, err
 	}
 	return list, nil
 }
@@ -136,22 +64,8 @@ func (l *Ledger[T]) List(ctx context.Context) ([]T, error) {
 // Only is List for a ledger that has no record but that of c, and returns the zero T for none. Unlike a query, it does
 // not step over the record's earlier versions, which the database keeps until it compacts.
 func (l *Ledger[T]) Only(ctx context.Context, c cid.Cid) (record T, err error) {
-	if err := ctx.Err(); err != nil {
-		return record, err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	key, sum := l.key(c), summary{}
-	value, err := l.state.Get(ctx, key)
-	if err == nil {
-		sum.fold(key, value, 1)
-	} else if !errors.Is(err, ds.ErrNotFound) {
-		return record, fmt.Errorf("read %s: %w", l.kind(), err)
-	}
-	if sum != l.sum || (err == nil && json.Unmarshal(value, &record) != nil) {
-		return record, fmt.Errorf("read %s: found %d, expected %d: %w", l.kind(), sum.Count, l.sum.Count, ErrDamaged)
-	}
-	return record, nil
+	err = l.table.only(ctx, c, &record)
+	return record, err
 }
 
 // All is List as a sequence.
@@ -173,23 +87,17 @@ func (l *Ledger[T]) All(ctx context.Context) iter.Seq2[T, error] {
 // Legible returns the records that can be read, which may not be all.
 func (l *Ledger[T]) Legible(ctx context.Context) []T {
 	var list []T
-	for r, err := range ds.QueryIter(ctx, l.state, query.Query{Prefix: l.prefix.String()}) {
+	l.table.salvage(ctx, func(value []byte) {
 		var record T
-		if err == nil && json.Unmarshal(r.Value, &record) == nil && record.RootCid().Defined() {
+		if json.Unmarshal(value, &record) == nil && record.RootCid().Defined() {
 			list = append(list, record)
 		}
-	}
+	})
 	return list
 }
 
 // Count returns the number of records.
-func (l *Ledger[T]) Count() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.sum.Count
-}
-
-func (l *Ledger[T]) kind() string { return l.prefix.BaseNamespace() }
+func (l *Ledger[T]) Count() int { return l.table.count() }
 
 // Has reports whether there is a record of the root. One that cannot be read counts.
 func (l *Ledger[T]) Has(ctx context.Context, c cid.Cid) bool {
@@ -200,12 +108,31 @@ func (l *Ledger[T]) Has(ctx context.Context, c cid.Cid) bool {
 // ReadSaved returns the records that a ledger with the same keys has in the state of another repo.
 // After an error, those that could be read are returned all the same.
 func (l *Ledger[T]) ReadSaved(ctx context.Context, state ds.Batching) ([]T, error) {
-	old, err := OpenLedger[T](ctx, state, true, l.prefix.String(), l.sumKey.String())
+	old, err := OpenLedger[T](ctx, state, true, l.table.prefix.String(), l.table.sumKey.String())
 	if err == nil {
 		var list []T
 		if list, err = old.List(ctx); err == nil {
 			return list, nil
 		}
 	}
-	return (&Ledger[T]{state: state, prefix: l.prefix}).Legible(ctx), err
+	damaged := Ledger[T]{&table{state: state, prefix: l.table.prefix}}
+	return damaged.Legible(ctx), err
 }
+
+// Update writes the record that next makes of the present one, which is zero if there is none or it is
+// illegible. The record is on disk when Update returns.
+func (l *Ledger[T]) Update(ctx context.Context, c cid.Cid, next func(old T) T) error {
+	return l.UpdateAll(ctx, []cid.Cid{c}, func(_ cid.Cid, old T) T { return next(old) })
+}
+
+// UpdateAll is Update for many roots, with one sync for hundreds. After an error, some may have been written.
+func (l *Ledger[T]) UpdateAll(ctx context.Context, cids []cid.Cid, next func(c cid.Cid, old T) T) error {
+	return l.table.change(ctx, cids, func(c cid.Cid, text []byte) ([]byte, error) {
+		var old T
+		_ = json.Unmarshal(text, &old)
+		return json.Marshal(next(c, old))
+	})
+}
+
+// Remove deletes a record, or returns ErrNotKept.
+func (l *Ledger[T]) Remove(ctx context.Context, c cid.Cid) error { return l.table.remove(ctx, c) }
