@@ -17,5 +17,5 @@ func PeakMB(p *os.ProcessState) float64 {
 	case runtime.GOOS == "darwin":
 		return float64(u.Maxrss) / 1e6
 	}
-	return float64(u.Maxrss) / 1e3
+	return float64(u.Maxrss) * 1024 / 1e6 // other systems count KiB
 }
