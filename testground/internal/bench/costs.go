@@ -49,12 +49,17 @@ func costs(ctx context.Context, c runner.CLI, args []string) error {
 		return err
 	}
 
-	table := make([][]cost, len(loads))
+	var counts []int
 	for text := range strings.SplitSeq(sizes, ",") {
 		peers, err := strconv.Atoi(strings.TrimSpace(text))
 		if err != nil || peers < 1 {
 			return runner.Usagef("costs: -peers %q: want sizes such as 50,100", sizes)
 		}
+		counts = append(counts, peers)
+	}
+
+	table := make([][]cost, len(loads))
+	for _, peers := range counts {
 		for i, l := range loads {
 			one, err := measureCost(ctx, c, peers, l, force)
 			if err != nil {
