@@ -89,7 +89,7 @@ func (b Bug) Build(ctx context.Context, root, dir string) (binary string, err er
 		return "", err
 	}
 	binary = filepath.Join(dir, b.Name)
-	cmd := exec.CommandContext(ctx, "go", "build", "-overlay", overlay, "-o", binary, Program)
+	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-w", "-overlay", overlay, "-o", binary, Program)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build with %s: %w\n%s", b.Name, err, out)

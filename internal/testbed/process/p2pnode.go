@@ -107,7 +107,8 @@ func (n *P2PNode) Connect(ctx context.Context, addr string) error {
 	return err
 }
 
-// Build builds p2pnode from the module that ModuleRoot finds into dir, and returns the binary's path.
+// Build builds p2pnode from the module that ModuleRoot finds into dir, and returns the binary's path. It leaves out
+// the debugger's tables, which slow the linker down.
 func Build(ctx context.Context, dir string) (binary string, err error) {
 	root, err := ModuleRoot(ctx)
 	if err != nil {
@@ -117,7 +118,7 @@ func Build(ctx context.Context, dir string) (binary string, err error) {
 	if err != nil {
 		return "", err
 	}
-	_, err = Run(ctx, Command{Path: "go", Args: []string{"build", "-o", binary, "./cmd/p2pnode"}, Dir: root})
+	_, err = Run(ctx, Command{Path: "go", Args: []string{"build", "-ldflags=-w", "-o", binary, "./cmd/p2pnode"}, Dir: root})
 	return binary, err
 }
 
