@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // tree is a watched temporary folder.
@@ -163,9 +165,11 @@ func TestTooManyOpenFilesAreNotBlamedOnInotify(t *testing.T) {
 		return
 	}
 	w := New(nil)
-	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, new(syscall.Rlimit)); err != nil {
-		t.Fatal(err)
-	}
+	var limit syscall.Rlimit
+	must.Succeed(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	must.Succeed(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max}))
+	defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit) // go test -cover writes files at the end
+
 	w.Begin("/")
 	if !strings.Contains(w.Polling(), "ulimit -n") {
 		t.Errorf("it polls because %q", w.Polling())
