@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // sealAfter seals the commits that a call has opened, and returns their size.
@@ -88,7 +89,7 @@ func (r *replica) editAndPoint(rng *rand.Rand, storeAs string) crdt.Cursor {
 
 // A replica with the whole history is the oracle for one that has compacted three times, and for a new member.
 func TestCursorsSurviveCompactions(t *testing.T) {
-	for seed := range uint64(24) {
+	for seed := range testbed.Size[uint64](6, 24) {
 		rng, team := rand.New(rand.NewPCG(seed, 0)), group(t, 3)
 		latest := []int{1, 1000}[seed%2]
 		var cursors []crdt.Cursor

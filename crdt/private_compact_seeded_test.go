@@ -12,10 +12,11 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
-var compactionSeeds = flag.Uint64("compactions", 20, "schedules of TestPrivateCompactionConverges")
+var compactionSeeds = flag.Uint64("compactions", testbed.Size[uint64](6, 20), "schedules of TestPrivateCompactionConverges")
 
 func digestOf(b crdt.Base) commit.Digest { return sha256.Sum256(b.Bytes) }
 

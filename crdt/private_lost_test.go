@@ -9,10 +9,11 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
-var lostSeedsFlag = flag.Uint64("lost.seeds", 30, "schedules in which lost edits are applied again")
+var lostSeedsFlag = flag.Uint64("lost.seeds", testbed.Size[uint64](10, 30), "schedules in which lost edits are applied again")
 
 func (d *device) scribble(random *rand.Rand) {
 	must.Succeed(d.t, d.edit(func(tx *crdt.Tx) {

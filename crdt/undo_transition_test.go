@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // Ann edits, Bob edits the same place, and both undo. In either order, and after a restart too, the
@@ -126,7 +127,7 @@ type stroke struct {
 // and the register has the value of the last remaining commit. The documented exception is a letter that
 // was deleted, restored and deleted again.
 func TestUndoAnyOrder(t *testing.T) {
-	for seed := range uint64(320) {
+	for seed := range testbed.Size[uint64](64, 320) {
 		rng := rand.New(rand.NewPCG(seed, 12))
 		r := group(t, 3)
 		var strokes []stroke

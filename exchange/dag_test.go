@@ -106,6 +106,9 @@ func rawTime(t *testing.T, rtt time.Duration, size int) (took time.Duration) {
 func TestSimDAG(t *testing.T) {
 	for _, c := range []struct{ size, chunk int }{{100 << 10, 16 << 10}, {16 << 20, 256 << 10}, {16 << 20, 1 << 20}, {4 << 20, 4 << 10}} {
 		t.Run(fmt.Sprintf("%d in %d", c.size, c.chunk), func(t *testing.T) {
+			if c.size > 4<<20 {
+				testbed.Long(t)
+			}
 			raw := rawTime(t, 100*time.Millisecond, c.size)
 			inWorld(t, 100*time.Millisecond, func(w *world) {
 				store := blockstore.NewMem()

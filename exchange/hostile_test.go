@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func TestMain(m *testing.M) {
@@ -281,7 +282,7 @@ func answering(t testing.TB, h host.Host, f func(wire.Entry) *wire.Payload) {
 // TestLiarsAndSeed: peers that say that they have everything, and send nothing,
 // beside one honest seed.
 func TestLiarsAndSeed(t *testing.T) {
-	for _, n := range []int{1, 4} {
+	for _, n := range testbed.Size([]int{4}, []int{1, 4}) {
 		inWorld(t, 50*time.Millisecond, func(w *world) {
 			store := blockstore.NewMem()
 			cids := fill(t, store, 64, 256<<10)

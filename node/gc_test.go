@@ -17,13 +17,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 var (
-	modelSteps = flag.Int("node.steps", 2000, "steps of the garbage collection model test")
+	modelSteps = flag.Int("node.steps", testbed.Size(600, 2000), "steps of the garbage collection model test")
 	modelSeed  = flag.Uint64("node.seed", 0, "seed of the garbage collection model test; 0 picks one")
 )
 

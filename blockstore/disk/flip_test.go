@@ -11,13 +11,14 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestBitFlips flips single bits anywhere in a store. Whatever happens, no
 // wrong byte is returned or copied, no listing is short without saying so, and after a
 // rebuild of the index at most the one block that was hit is lost.
 func TestBitFlips(t *testing.T) {
-	flips := 50 * *times
+	flips := testbed.Size(12, 50) * *times
 	dir := t.TempDir()
 	o := disk.Options{SegmentSizeMax: 30_000}
 	s := open(t, dir, o)

@@ -10,16 +10,14 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
-
-// modelChecks is how many runs TestModel makes if -rapid.checks does not say:
-// each of them opens, kills and rebuilds real stores.
-const modelChecks = "6"
 
 // TestModel does anything in any order, and compares with a map.
 func TestModel(t *testing.T) {
+	// Each run opens, kills and rebuilds real stores, so the default of -rapid.checks is too high.
 	if checks := flag.Lookup("rapid.checks"); checks.Value.String() == checks.DefValue {
-		if err := checks.Value.Set(modelChecks); err != nil {
+		if err := checks.Value.Set(testbed.Size("2", "6")); err != nil {
 			t.Fatal(err)
 		}
 	}

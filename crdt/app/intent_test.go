@@ -13,10 +13,11 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var (
-	historyCount = flag.Uint64("histories", 600, "the number of histories with several versions of an app")
+	historyCount = flag.Uint64("histories", testbed.Size[uint64](120, 600), "the number of histories with several versions of an app")
 	historyFirst = flag.Uint64("histories.first", 0, "the first seed")
 )
 

@@ -11,9 +11,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
-var richHistories = flag.Int("rich.histories", 60, "random histories of each test of rich text")
+var richHistories = flag.Int("rich.histories", testbed.Size(15, 60), "random histories of each test of rich text")
 
 // A richStep is an edit of one replica, or a pull if From differs from By. Positions count code points.
 type richStep struct {

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
-var typeCount = flag.Uint64("types", 300, "the number of generated types")
+var typeCount = flag.Uint64("types", testbed.Size[uint64](60, 300), "the number of generated types")
 
 // A model describes generated types that hold the same data. Each leaf stands for a number.
 type model struct {

@@ -14,9 +14,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
-var intentSchedules = flag.Uint64("converge.intent", 200, "the number of schedules that check intent on private documents")
+var intentSchedules = flag.Uint64("converge.intent", testbed.Size[uint64](40, 200), "the number of schedules that check intent on private documents")
 
 // TestIntentSchedules has members of a private document edit lists, trees, maps and arrays apart, undo and redo in any
 // order, erase deleted items, and restart. In the end they must agree, on a state that their intents allow.

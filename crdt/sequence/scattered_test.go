@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var (
 	first = flag.Uint64("scattered.first", 0, "the first seed of histories with scattered edits")
-	edits = flag.Int("scattered.edits", 50_000, "how many scattered edits in all")
+	edits = flag.Int("scattered.edits", testbed.Size(12_000, 50_000), "how many scattered edits in all")
 )
 
 // correct puts n letters here and there into a part of a text.

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // scribble makes an edit anywhere in the layout of collections, whether or not it makes sense there.
@@ -36,7 +37,7 @@ func scribble(r *rand.Rand, tx *crdt.Tx) {
 // Two writers edit concurrently. One is restored from its snapshot again and again, which packs its maps and renumbers
 // their commits. It must not differ from the other in any way.
 func TestPackingChangesNothing(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range testbed.Size[uint64](8, 40) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		ok := func(err error) {
 			t.Helper()

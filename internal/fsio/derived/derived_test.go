@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -110,7 +111,8 @@ func tableEqualsAMap(t *testing.T) {
 // Damage keeps a file's time, as a power loss or decay does.
 func TestDamageNeverChangesAnAnswer(t *testing.T) {
 	l, rng, refusals := newLab(t), rand.New(rand.NewPCG(2, 2)), 0
-	for range 40 {
+	trials := testbed.Size(12, 40)
+	for range trials {
 		for range 1 + rng.IntN(3) {
 			l.db.Close()
 			l.open()
@@ -142,7 +144,7 @@ func TestDamageNeverChangesAnAnswer(t *testing.T) {
 		l.db.fail(l.db.disk)
 		l.rebuild()
 	}
-	if refusals < 20 {
+	if refusals < trials/2 {
 		t.Errorf("only %d faults were noticed", refusals)
 	}
 }

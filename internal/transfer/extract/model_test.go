@@ -18,13 +18,14 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
 var (
-	histories = flag.Int("model.histories", 60, "how many histories TestModel plays")
+	histories = flag.Int("model.histories", testbed.Size(12, 60), "how many histories TestModel plays")
 	firstSeed = flag.Int("model.seed", 1, "the seed of the first")
 	smallDisk = flag.String("model.disk", "", "play them on this volume of a few MB, and really fill it")
 )

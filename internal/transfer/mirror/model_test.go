@@ -12,12 +12,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
 var (
-	histories = flag.Int("model.histories", 20, "how many histories TestMirrorModel plays")
+	histories = flag.Int("model.histories", testbed.Size(5, 20), "how many histories TestMirrorModel plays")
 	firstSeed = flag.Int("model.seed", 1, "the seed of the first")
 	smallDisk = flag.String("model.disk", "", "play them on this volume of a few MB, and really fill it")
 )

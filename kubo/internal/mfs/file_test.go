@@ -25,6 +25,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/kubo/internal/mfs"
 	"github.com/p2pnode/p2pnode/node"
@@ -136,6 +137,9 @@ func TestWritesIntoEveryLayout(t *testing.T) {
 		for kind := range 8 {
 			version, raw, layout := kind&1, kind&2 > 0, kind>>2
 			t.Run(fmt.Sprintf("%+v,v%d,raw=%t,layout=%d", shape, version, raw, layout), func(t *testing.T) {
+				if kind != i%8 { // the quick run has each shape and each kind, but not each pair
+					testbed.Long(t)
+				}
 				f, content := open(t, node.Options{}), random(1, shape.leaves*leafSize)
 				format, _ := merkledag.PrefixForCidVersion(version)
 				params := helpers.DagBuilderParams{Dagserv: service{node: f.node}, Maxlinks: shape.width, RawLeaves: raw, CidBuilder: format}

@@ -16,10 +16,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var (
-	histories = flag.Uint64("histories", 40, "the number of seeded histories")
+	histories = flag.Uint64("histories", testbed.Size[uint64](10, 40), "the number of seeded histories")
 	firstSeed = flag.Uint64("seed", 0, "the seed of the first history")
 )
 

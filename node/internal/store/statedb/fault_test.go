@@ -12,10 +12,11 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
-var faultStep = flag.Int64("faults.step", 7, "fail every so many calls in turn; 1 fails each")
+var faultStep = flag.Int64("faults.step", testbed.Size[int64](23, 7), "fail every so many calls in turn; 1 fails each")
 
 // A ledger knows the values that each key may have: the acknowledged one, and those of failed commits since.
 type ledger map[string][]string
