@@ -1,4 +1,4 @@
-// Package chromium drives the pages of tests in a headless Chromium, which resolves no name.
+// Package chromium drives the pages of tests in a headless Chromium, which reaches only loopback or a network namespace.
 package chromium
 
 import (
@@ -34,10 +34,21 @@ type Browser struct {
 
 // Start starts a browser that ends with the test, or skips the test if there is none.
 func Start(t *testing.T) *Browser {
+	return start(t, (*exec.Cmd).Start, "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
+}
+
+// StartOn is Start in a network namespace, where the browser reaches every address and accepts every certificate. on is
+// the Do of a netns host.
+func StartOn(t *testing.T, on func(func() error) error) *Browser {
+	return start(t, func(cmd *exec.Cmd) error { return on(cmd.Start) }, "--ignore-certificate-errors")
+}
+
+func start(t *testing.T, launch func(*exec.Cmd) error, networkFlag string) *Browser {
 	program, err := exec.LookPath("chromium")
 	if err != nil || runtime.GOOS == "windows" {
 		t.Skip("needs chromium on the PATH of a Unix system")
 	}
+
 	// Not t.TempDir, which fails the test if a child of the browser is still writing there.
 	profile, err := os.MkdirTemp("", "chromium")
 	must.Succeed(t, err)
@@ -45,10 +56,11 @@ func Start(t *testing.T) *Browser {
 	cmd := exec.CommandContext(t.Context(), program, "--headless", "--remote-debugging-pipe", "--user-data-dir="+profile,
 		"--disable-gpu", "--no-first-run", "--disable-background-networking", "--disable-component-update",
 		"--blink-settings=primaryHoverType=2,availableHoverTypes=2", // as with a mouse
-		"--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "about:blank")
+		"--no-proxy-server", networkFlag, "about:blank")
 	if os.Geteuid() == 0 {
 		cmd.Args = append(cmd.Args, "--no-sandbox")
 	}
+
 	commands, out, err := os.Pipe()
 	must.Succeed(t, err)
 	defer commands.Close()
@@ -57,7 +69,7 @@ func Start(t *testing.T) *Browser {
 	defer answers.Close()
 	cmd.ExtraFiles = []*os.File{commands, answers}
 	cmd.Cancel, cmd.WaitDelay = out.Close, 10*time.Second // it quits when the pipe closes
-	must.Succeed(t, cmd.Start())
+	must.Succeed(t, launch(cmd))
 	t.Cleanup(func() { cmd.Wait(); in.Close() })
 	return &Browser{t: t, pipe: in, in: bufio.NewReader(in), out: out}
 }
