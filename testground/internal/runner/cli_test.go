@@ -273,7 +273,7 @@ func TestMemory(t *testing.T) {
 		measuredMB float64
 	}{
 		{"", "bootstrap", 100, 636}, {"", "bootstrap", 300, 1825 * roomier}, {"", "bootstrap", 1000, 4162},
-		{"", "gossip", 100, 923}, {"", "churn", 100, 614},
+		{"", "gossip", 100, 923}, {"", "gossip", 1000, 7733}, {"", "churn", 100, 614}, {"", "churn", 1000, 3464},
 		{"", "slow-peers", 46, 930 * roomier}, {"", "flash-crowd", 48, 873 * roomier},
 		{"quic", "bootstrap", 50, 408 * roomier}, {"quic", "bootstrap", 100, 1227 * roomier},
 	} {
@@ -288,8 +288,8 @@ func TestMemory(t *testing.T) {
 	if small, large := estimate("gossip", 40), estimate("slow-peers", 40); large < small+40*8 {
 		t.Errorf("40 peers with a large file take %v MB, without %v MB", large, small)
 	}
-	if few, many := estimate("gossip", 10), estimate("gossip", 1000); few > 200 || many < 1000 || many > 6000 {
-		t.Errorf("10 peers take %v MB, 1000 take %v MB", few, many)
+	if few := estimate("gossip", 10); few > 200 {
+		t.Errorf("10 peers take %v MB, want at most 200", few)
 	}
 	s, _ := scenario.Find("gossip")
 	j := Job{Scenario: s, Peers: 100}

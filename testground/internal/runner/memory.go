@@ -20,6 +20,7 @@ const (
 	connsMany   = 60    // in scenarios where all peers look each other up, and so connect
 	connsFew    = 45    // elsewhere
 	connsYoung  = 30    // beyond the high watermark, since new ones are not trimmed
+	connsTopic  = 30    // for each tenfold of a topic's members, who all announce themselves at once
 	gossipTimes = 1.4   // factor for connections that carry gossipsub's streams
 	quicTimes   = 2.2   // factor for peers and connections that use real QUIC
 	copies      = 2.6   // of a peer's data: the data itself, and uncollected garbage
@@ -48,6 +49,7 @@ func (j Job) nodesMB() float64 {
 	// Scenarios declare no memory needs, so these are inferred from well-known parameter names.
 	conns, limit, heldMB, n := connsFew, math.MaxInt, 0.0, float64(j.Peers)
 	perConnMB := connMB
+	burst := 0.0 // connections that are too young for any limit
 	for _, p := range j.Scenario.AllParams() {
 		v := p.Default
 		if given, ok := j.Values[p.Name]; ok {
@@ -58,6 +60,7 @@ func (j Job) nodesMB() float64 {
 			conns = max(conns, connsMany)
 		case "messages": // of a topic, whose members look each other up
 			conns = max(conns, connsMany)
+			burst = connsTopic * math.Log10(float64(j.Peers))
 			perConnMB = gossipTimes * connMB
 		case "conns":
 			if kept, err := strconv.Atoi(v); err == nil && kept > 0 {
@@ -82,7 +85,8 @@ func (j Job) nodesMB() float64 {
 		}
 	}
 
-	each := peerMB + perConnMB*min(n-1, float64(min(conns, limit)))
+	peak := max(burst, float64(min(conns, limit)))
+	each := peerMB + perConnMB*min(n-1, peak)
 	if j.medium() == sim.NameQUIC {
 		each *= quicTimes
 	}
