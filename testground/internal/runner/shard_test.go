@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 var detFlag = flag.Bool("runner.det", false, "also shard a sweep of complete nodes with -det, whose first build takes minutes")
@@ -21,7 +23,7 @@ func TestShards(t *testing.T) {
 			t.Skip("builds the simulator with the patched runtime: run with -runner.det")
 		}
 		c := newConsole(t, ChildCommand)
-		c.source.dir = filepath.Join("..", "..")
+		c.source.dir = must.Get(filepath.Abs("../.."))
 		_, remove, err := c.Prepared(t.Context(), true) // the commands have too little time for the first build
 		remove()
 		if err != nil {
