@@ -9,6 +9,8 @@ import (
 const (
 	// queueMin is the least added delay that counts as a queue. The shallowest queues of routers hold 5 ms.
 	queueMin = 4 * time.Millisecond
+	// faintMin is how little of such a queue may show, since the base includes jitter and round trips are smoothed.
+	faintMin = queueMin / 2
 	// deepMin is the least added delay that counts as a deep queue, if it is also half the base.
 	deepMin = 20 * time.Millisecond
 	// lossyTime is how long a path stays lossy. Once it is filled, the sender's own queue hides most random losses.
@@ -47,18 +49,9 @@ type gauge struct {
 // base returns the round trip without a queue. It is the least of means, so it includes the usual jitter.
 func (g *gauge) base() time.Duration { return min(g.least[0], g.least[1]) }
 
-// noise returns the added delay below which a sample shows no queue. Jitter can look like a shallow queue for ever. Only
-// a starved sender gets the benefit of that doubt, because the remedy would crowd others out of a real one.
-func (g *gauge) noise(window int64) time.Duration {
-	if window > starvedWindow {
-		return queueMin
-	}
-	return max(queueMin, jitterSpread*g.jitter)
-}
-
 // observe takes in a sample of the round trip. It updates the base, notes a queue if the sample exceeds the base by
-// enough, and revises whether earlier losses were random.
-func (g *gauge) observe(now time.Time, stats connstats.Stats) {
+// noise, and revises whether earlier losses were random.
+func (g *gauge) observe(now time.Time, stats connstats.Stats, noise time.Duration) {
 	rtt := stats.RTT
 	g.mean += (rtt - g.mean) / meanSamples
 	g.jitter += (stats.Jitter - g.jitter) / meanSamples
@@ -76,7 +69,7 @@ func (g *gauge) observe(now time.Time, stats connstats.Stats) {
 	if g.base()+2*queueMin <= g.randomBase { // other traffic had kept a queue standing all along
 		g.randomAt = time.Time{}
 	}
-	if rtt >= g.base()+g.noise(stats.Window) {
+	if rtt >= g.base()+noise {
 		g.queueAt, g.queue = now, rtt-g.base()
 	}
 	if rtt >= g.base()+max(deepMin, g.base()/2) {
@@ -107,7 +100,22 @@ func (c *classifier) observe(now time.Time, k kind, stats connstats.Stats) {
 		rtt := stats.RTT
 		c.gauges[k] = &gauge{mean: rtt, floor: rtt, least: [2]time.Duration{rtt, rtt}, rotatedAt: now, beganAt: now}
 	}
-	c.gauges[k].observe(now, stats)
+	g := c.gauges[k]
+	g.observe(now, stats, c.noise(g, stats.Window))
+}
+
+// noise returns the added delay below which a sample shows no queue. Jitter and a shallow queue look alike, and even a
+// second of the remedy crowds others out of a real queue. So a sender that still does well takes any sign of a queue for
+// one. If it is wrong, further losses soon starve it, and it then gets the benefit of the doubt.
+func (c *classifier) noise(g *gauge, window int64) time.Duration {
+	switch {
+	case window <= starvedWindow:
+		return max(queueMin, jitterSpread*g.jitter)
+	case c.isLossy():
+		return queueMin
+	default:
+		return faintMin
+	}
 }
 
 // lost records a loss on a connection of a kind, and reports whether it came with a queue. Call observe first.
@@ -118,7 +126,7 @@ func (c *classifier) lost(now time.Time, k kind) (queued bool) {
 	if k == overTCP {
 		delay = 2 * g.base()
 	}
-	if now.Sub(g.queueAt) > delay {
+	if !c.sawQueue(k, now.Add(-delay)) {
 		g.randomAt, g.randomBase = now, g.base()
 		return false
 	}
@@ -127,6 +135,18 @@ func (c *classifier) lost(now time.Time, k kind) (queued bool) {
 		g.overflowAt = now
 	}
 	return true
+}
+
+// sawQueue reports whether a connection of a kind has met a queue since a time. Until the path is lossy, the other
+// kind's queue counts too, because an unused lane sends too little to see one.
+func (c *classifier) sawQueue(k kind, since time.Time) bool {
+	for other, g := range c.gauges {
+		counts := other == k || !c.isLossy()
+		if counts && !g.queueAt.Before(since) {
+			return true
+		}
+	}
+	return false
 }
 
 // hasDeepQueue reports whether a deep queue explains the losses that a connection of a kind counts now.

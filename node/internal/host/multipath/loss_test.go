@@ -140,3 +140,46 @@ func TestJitterDoesNotKeepASenderStarved(t *testing.T) {
 		}
 	}
 }
+
+// The base includes some jitter, and round trips are smoothed, so an overflowing queue of 6 ms shows as less than 3 ms.
+// The figures are those of QUIC beside a cubic download, at 100 Mbit/s.
+func TestAFaintQueueStartsNoRemedy(t *testing.T) {
+	const base, faint = 83 * ms, 85700 * time.Microsecond
+	now := time.Now()
+	k := newClassifier()
+	loseAt := func(rtt time.Duration) (queued bool) {
+		for range 100 {
+			now = now.Add(10 * ms)
+			k.observe(now, overQUIC, connstats.Stats{RTT: base, Window: 850_000})
+		}
+		k.observe(now, overQUIC, connstats.Stats{RTT: rtt, Window: 600_000})
+		return k.lost(now, overQUIC)
+	}
+
+	loseAt(faint)
+	if k.isLossy() {
+		t.Error("a loss in a faint queue made the path lossy, want it to count as congestion")
+	}
+
+	loseAt(base)
+	if !k.isLossy() {
+		t.Fatal("a loss without any queue counted as congestion, want a lossy path")
+	}
+	if loseAt(faint) {
+		t.Error("on a lossy path a faint queue explained a loss, want it to count as noise")
+	}
+}
+
+// A lane's handshake often meets the queue that the main connection's slow start fills, and is too short to measure it.
+func TestANewLaneSharesTheQueueOfTheMainConnection(t *testing.T) {
+	now := time.Now()
+	k := newClassifier()
+	k.observe(now, overQUIC, connstats.Stats{RTT: 81 * ms, Window: 800_000})
+	k.observe(now, overQUIC, connstats.Stats{RTT: 86 * ms, Window: 800_000})
+	k.observe(now, overTCP, connstats.Stats{RTT: 82 * ms, Window: packetSize})
+
+	k.lost(now, overTCP)
+	if k.isLossy() {
+		t.Error("the lane's loss made the path lossy, want it to count as congestion")
+	}
+}
