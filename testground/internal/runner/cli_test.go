@@ -266,16 +266,16 @@ func TestMemory(t *testing.T) {
 	}
 	estimate := func(name string, peers int) float64 { return estimateOver("", name, peers) }
 	// As measured: a little too much is right, too little is not.
-	const roomier = 1.2 // converts a measurement at GOGC=75
 	for _, m := range []struct {
 		net, name  string
 		peers      int
 		measuredMB float64
 	}{
-		{"", "bootstrap", 100, 636}, {"", "bootstrap", 300, 1825 * roomier}, {"", "bootstrap", 1000, 4162},
-		{"", "gossip", 100, 923}, {"", "gossip", 1000, 7733}, {"", "churn", 100, 614}, {"", "churn", 1000, 3464},
-		{"", "slow-peers", 46, 930 * roomier}, {"", "flash-crowd", 48, 873 * roomier},
-		{"quic", "bootstrap", 50, 408 * roomier}, {"quic", "bootstrap", 100, 1227 * roomier},
+		{"", "bootstrap", 100, 636}, {"", "bootstrap", 300, 2332}, {"", "bootstrap", 1000, 4162},
+		{"", "gossip", 50, 401}, {"", "gossip", 100, 923}, {"", "gossip", 300, 3286}, {"", "gossip", 1000, 7733},
+		{"", "churn", 100, 614}, {"", "churn", 1000, 3464},
+		{"", "slow-peers", 46, 1147}, {"", "flash-crowd", 48, 1121},
+		{"quic", "bootstrap", 50, 526}, {"quic", "bootstrap", 100, 1548},
 	} {
 		if got := estimateOver(m.net, m.name, m.peers); got < m.measuredMB*0.8 || got > m.measuredMB*1.6 {
 			t.Errorf("%+v: estimated %.0f MB", m, got)
@@ -284,6 +284,10 @@ func TestMemory(t *testing.T) {
 	long := Job{Scenario: must.Get(scenario.Find("catch-up")), Peers: 10, Values: map[string]string{"commits": "5000"}}
 	if got := long.EstimateMB(); got < 684*0.8 || got > 684*1.6 {
 		t.Errorf("%s takes 684 MB, estimated %.0f MB", long, got)
+	}
+	search := Job{Scenario: must.Get(scenario.Find("internet")), Peers: 20, Values: map[string]string{"use": "provider"}}
+	if got := search.EstimateMB(); got < 456*0.8 || got > 456*1.6 {
+		t.Errorf("%s takes 456 MB, estimated %.0f MB", search, got)
 	}
 	if small, large := estimate("gossip", 40), estimate("slow-peers", 40); large < small+40*8 {
 		t.Errorf("40 peers with a large file take %v MB, without %v MB", large, small)

@@ -17,6 +17,7 @@ const (
 	peerMB      = 1.9
 	connMB      = 0.08
 	commitMB    = 0.014 // as measured with catch-up
+	searchMB    = 15    // as measured with internet, whose peers dial thousands of servers in search of a live provider
 	connsMany   = 60    // in scenarios where all peers look each other up, and so connect
 	connsFew    = 45    // elsewhere
 	connsYoung  = 30    // beyond the high watermark, since new ones are not trimmed
@@ -77,6 +78,10 @@ func (j Job) nodesMB() float64 {
 		case "commits": // of a document that every peer fetches
 			if count, err := strconv.ParseFloat(v, 64); err == nil && count > 0 {
 				heldMB = commitMB * count
+			}
+		case "use":
+			if v == "provider" {
+				heldMB = searchMB
 			}
 		case "size": // of a file that every peer may end up storing
 			if size, err := strconv.ParseFloat(v, 64); err == nil && size > 0 {
