@@ -19,8 +19,8 @@ import (
 )
 
 // TestSkewedSleep: a laptop's timers stand still while it sleeps, and what it provides grows
-// old all the same. When it wakes, after most of a day, records are sent again; after a nap
-// they are not.
+// old all the same. When it wakes after a day, records are sent again, since the sweep
+// renews each within 23.4 hours. After a nap they are not.
 func TestSkewedSleep(t *testing.T) {
 	skewed(t, 6, func(t *testing.T, n *sim.Network) {
 		laptop := n.Peers()[0]
@@ -36,7 +36,7 @@ func TestSkewedSleep(t *testing.T) {
 		for _, sleep := range []struct {
 			hours time.Duration
 			sends bool
-		}{{22, true}, {1, false}, {22, true}, {1, false}} {
+		}{{24, true}, {1, false}, {24, true}, {1, false}} {
 			before := records(n)
 			slept += sleep.hours * time.Hour
 			if err := laptop.SetSkew(slept); err != nil {
@@ -44,7 +44,7 @@ func TestSkewedSleep(t *testing.T) {
 			}
 			time.Sleep(20 * time.Minute)
 			if sent := records(n) - before; (sent > 0) != sleep.sends {
-				t.Errorf("after %d hours of sleep, %v in all, it sends %d records", sleep.hours, slept, sent)
+				t.Errorf("after %d hours of sleep, %v in all, it sends %d records; want any: %t", sleep.hours, slept, sent, sleep.sends)
 			}
 		}
 	})
