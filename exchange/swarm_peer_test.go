@@ -17,6 +17,8 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // scripted is a peer of the swarm that a test plays: what it hears comes out of heard.
@@ -163,6 +165,31 @@ func TestMemberServes(t *testing.T) {
 			t.Fatal(o)
 		}
 	})
+}
+
+// A sender pushes a DAG's first leaves. If a reader has already fetched them by CID, they would all come twice.
+func TestStoredLeavesAreNotPushed(t *testing.T) {
+	for _, begun := range []bool{false, true} {
+		inWorld(t, 20*time.Millisecond, func(w *world) {
+			missing, leaves := dagOf(t, 2)
+			folder := codec.Node{Type: codec.TypeDir, Links: []codec.Link{{Name: "a", Cid: leaves[0].Cid()}, {Name: "b", Cid: missing.Cid()}}}
+			root := must.Get(block.New(folder.Encode(), block.Prefix{Codec: cid.DagProtobuf}))
+			store := blockstore.NewMem()
+			must.Do(store.Put(w.ctx, root))
+			if begun {
+				must.Do(store.Put(w.ctx, leaves[0]))
+			}
+
+			h := w.host(100*mbit, 100*mbit)
+			x := w.run(h, exchange.Options{Links: linksOf, Store: store})
+			p := play(w, h)
+			x.Session(w.ctx).FetchDAG(root.Cid(), exchange.FetchOptions{})
+
+			if open := hear[frame.Open](p); (open.Credit == 0) != begun {
+				t.Errorf("first leaf stored: %t; the credit is %d bytes, want some only if it is missing", begun, open.Credit)
+			}
+		})
+	}
 }
 
 // TestMemberLies: nodes that are not those of the DAG, and leaves that are not what their

@@ -65,6 +65,7 @@ func (x *Exchange) load(ctx context.Context, a swarm.Load) swarm.Loaded {
 		if e.Err != nil {
 			if errors.Is(e.Err, block.ErrNotFound) {
 				e.Missing, _ = w.Next()
+				e.Begun = len(w.Leaves()) > 0 && x.storedSize(ctx, w.Leaves()[0]) >= 0
 			}
 			return e
 		}

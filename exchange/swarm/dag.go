@@ -48,6 +48,7 @@ type dag struct {
 type load struct {
 	missing   cid.Cid // the node at which the last one stopped
 	unblocked bool    // that node has been stored since
+	begun     bool    // see Loaded.Begun
 	pushed    []int   // leaves that arrived during it
 	late      []Sized // blocks that were stored during it
 }
@@ -84,6 +85,7 @@ func (m *Machine) loaded(e Loaded) {
 		return
 	}
 	if e.Err != nil {
+		d.load.begun = e.Begun
 		m.becomeAsked(d, e.Missing)
 		return
 	}

@@ -172,6 +172,7 @@ type (
 		Index   Index
 		Err     error
 		Missing cid.Cid
+		Begun   bool // the store has the first leaf, though it lacks a node
 	}
 	// Wake means that the time returned by Next has come.
 	Wake struct{}

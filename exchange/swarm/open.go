@@ -188,10 +188,10 @@ func (m *Machine) openMine(l *link, nodes bool) {
 }
 
 // credit returns how many bytes of leaves may follow the nodes. A second sender gets none, since
-// both would push the same leaves.
+// both would push the same leaves. Nor does any if the first leaf is here, since the next ones probably are too.
 func (m *Machine) credit(l *link) int {
 	switch {
-	case l.d.fetch.wantsPartsOnly() || slices.ContainsFunc(l.d.links, (*link).sendsNodes):
+	case l.d.fetch.wantsPartsOnly(), l.d.load.begun, slices.ContainsFunc(l.d.links, (*link).sendsNodes):
 		return 0
 	case l.r.src.Near:
 		return creditSize
