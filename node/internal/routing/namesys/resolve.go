@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/ipfs/boxo/ipns"
 	"github.com/ipfs/boxo/namesys"
@@ -78,7 +79,7 @@ func ParsePath(ref string) (p Path, err error) {
 		p.Name = nameOf(p.id)
 		return p, nil
 	}
-	if len(name) <= nameSizeMax {
+	if len(name) <= nameSizeMax && utf8.ValidString(name) { // idna would encode other bytes as U+FFFD
 		// Unlike idna.Lookup, this profile allows the underscores that some DNSLink domains have.
 		profile := idna.New(idna.MapForLookup(), idna.StrictDomainName(false), idna.VerifyDNSLength(true))
 		p.Name, err = profile.ToASCII(strings.TrimSuffix(name, "."))
