@@ -83,6 +83,7 @@ func ParsePath(ref string) (p Path, err error) {
 		// Unlike idna.Lookup, this profile allows the underscores that some DNSLink domains have.
 		profile := idna.New(idna.MapForLookup(), idna.StrictDomainName(false), idna.VerifyDNSLength(true))
 		p.Name, err = profile.ToASCII(strings.TrimSuffix(name, "."))
+		p.Name = strings.TrimRight(p.Name, ".") // the mapping also makes dots, as of "。"
 	}
 	if err != nil || !strings.Contains(p.Name, ".") || strings.Trim(p.Name, "abcdefghijklmnopqrstuvwxyz0123456789-_.") != "" {
 		return Path{}, invalid("%.80q is neither an IPNS name (k51…) nor a domain", ref)

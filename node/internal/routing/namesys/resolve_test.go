@@ -116,6 +116,8 @@ func FuzzParse(f *testing.F) {
 	f.Add(must.Get(toPEM(publisher.o.Self)))
 	f.Add([]byte("ipns://" + r.Name + "/a"))
 	f.Add([]byte("caf\xe9s.example")) // Latin-1
+	f.Add([]byte("u.."))
+	f.Add([]byte("example.org。"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if _, got, err := parseNamed(r.Name, data); err == nil && got.Value != one {
 			t.Errorf("a record that the key never signed: %+v", got)
