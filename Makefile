@@ -182,8 +182,7 @@ rich-text:
 .PHONY: web
 web:
 	$(GO) build -o dist/web/ ./cmd/p2pnode
-	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/weblinks -web.binary $(CURDIR)/dist/web/p2pnode -web.screenshots $(CURDIR)/dist/web \
-		$(call size,-web.size 500000000 -web.photos 100,)
+	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/weblinks -web.binary $(CURDIR)/dist/web/p2pnode -web.screenshots $(CURDIR)/dist/web
 
 # Browsers as peers: examples/browser, and Helia beside Kubo; as root on Linux. It needs 5 GiB of disk, npm, and Debian's chromium,
 # firefox-esr, curl and python3. Screenshots go to dist/browsers.
@@ -196,7 +195,7 @@ browsers:
 		npm ci --prefix $$page --ignore-scripts --no-audit --no-fund; npm run --prefix $$page build -- --outdir=$(OUT)/pages; \
 	done
 	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/weblinks -run '^TestPeer' -web.binary $(OUT)/p2pnode \
-		-web.screenshots $(OUT) -peers.pages $(OUT)/pages -peers.kubo $(OUT)/ipfs $(call size,-short -peers.size 100000000,)
+		-web.screenshots $(OUT) -peers.pages $(OUT)/pages -peers.kubo $(OUT)/ipfs $(call size,-peers.size 100000000,)
 
 # Real Kubo peers, built by Go from a module of their own.
 interop:

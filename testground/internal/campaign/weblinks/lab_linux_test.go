@@ -160,10 +160,3 @@ func cpuSeconds(p *process.Process) float64 {
 	stat := strings.Fields(string(must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid())))))
 	return (number(stat[13]) + number(stat[14])) / 100
 }
-
-// copiesMax returns the copies that a transfer with ten cuts and a kill may send. The goal is 5 % of waste in 5 GB.
-// A cut loses the sockets' buffers whatever the size, so a smaller transfer may waste as many bytes.
-func copiesMax(size int64) float64 {
-	waste := 0.05 * max(5e9, float64(size))
-	return 1 + waste/float64(size)
-}

@@ -290,10 +290,6 @@ func TestPeerHeliaBesideKubo(t *testing.T) {
 		}
 	}
 	l.Logf("MB/s: p2pnode %.1f, Kubo %.1f", rates[0], rates[1])
-	if testing.Short() {
-		return // the link limits both, so the goal needs an idle machine
-	}
-
 	slices.Sort(rates[0])
 	slices.Sort(rates[1])
 	l.atMost("Kubo's rate over ours", rates[1][rounds/2]/rates[0][rounds/2], 1)

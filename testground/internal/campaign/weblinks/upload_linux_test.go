@@ -55,6 +55,7 @@ func (l lab) cutter(every int64, cut func()) {
 }
 
 // uploadWithCuts has a browser send files of a total size to the folder "in", with ten cuts and a kill of the receiver.
+// Each cut loses the megabytes in the sockets, so a total below about 3 GB misses the limit of copies.
 func (l lab) uploadWithCuts(open func(lab, string) *browser, size int64, names ...string) {
 	receiver, link := l.receive(l.sender, "--web in")
 	first, killed := receiver, make(chan int64, 1)
@@ -80,7 +81,7 @@ func (l lab) uploadWithCuts(open func(lab, string) *browser, size int64, names .
 	if cuts.Load() < 11 {
 		l.Errorf("only %d cuts", cuts.Load())
 	}
-	l.atMost("copies sent", (l.lanBytes(l.visitor)-before)/float64(size), copiesMax(size))
+	l.atMost("copies sent", (l.lanBytes(l.visitor)-before)/float64(size), 1.05)
 	l.atMost("MB of memory", float64(max(<-killed, must.Get(receiver.Memory()).Peak))/1e6, 200)
 	receiver.Stop()
 }

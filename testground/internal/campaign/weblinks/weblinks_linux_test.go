@@ -87,7 +87,7 @@ func TestLargeFile(t *testing.T) {
 			}
 		}
 		l.sh(l.visitor, "curl -fsS -C - -o %s %s", name, url)
-		l.atMost("copies sent of "+name+", with ten cuts and a kill", (l.lanBytes(l.sender)-before)/float64(l.size(name)), copiesMax(*largeSize))
+		l.atMost("copies sent of "+name+", with ten cuts and a kill", (l.lanBytes(l.sender)-before)/float64(l.size(name)), 1.05)
 	}
 	resume(file+"f/", "file")
 	l.sh(l.visitor, "cmp file large/été.bin; rm file")
