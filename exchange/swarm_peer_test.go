@@ -168,25 +168,31 @@ func TestMemberServes(t *testing.T) {
 }
 
 // A sender pushes a DAG's first leaves. If a reader has already fetched them by CID, they would all come twice.
+// But the author of a public DAG must not learn from the credit that a private block is here.
 func TestStoredLeavesAreNotPushed(t *testing.T) {
-	for _, begun := range []bool{false, true} {
+	for _, c := range []struct{ stored, secret, pushed bool }{
+		{pushed: true},
+		{stored: true},
+		{stored: true, secret: true, pushed: true},
+	} {
 		inWorld(t, 20*time.Millisecond, func(w *world) {
 			missing, leaves := dagOf(t, 2)
 			folder := codec.Node{Type: codec.TypeDir, Links: []codec.Link{{Name: "a", Cid: leaves[0].Cid()}, {Name: "b", Cid: missing.Cid()}}}
 			root := must.Get(block.New(folder.Encode(), block.Prefix{Codec: cid.DagProtobuf}))
 			store := blockstore.NewMem()
 			must.Do(store.Put(w.ctx, root))
-			if begun {
+			if c.stored {
 				must.Do(store.Put(w.ctx, leaves[0]))
 			}
 
 			h := w.host(100*mbit, 100*mbit)
-			x := w.run(h, exchange.Options{Links: linksOf, Store: store})
+			secret := func(b cid.Cid) bool { return c.secret && b == leaves[0].Cid() }
+			x := w.run(h, exchange.Options{Links: linksOf, Store: store, Secret: secret})
 			p := play(w, h)
 			x.Session(w.ctx).FetchDAG(root.Cid(), exchange.FetchOptions{})
 
-			if open := hear[frame.Open](p); (open.Credit == 0) != begun {
-				t.Errorf("first leaf stored: %t; the credit is %d bytes, want some only if it is missing", begun, open.Credit)
+			if open := hear[frame.Open](p); (open.Credit > 0) != c.pushed {
+				t.Errorf("%+v: the credit is %d bytes, want some only for a push", c, open.Credit)
 			}
 		})
 	}

@@ -65,7 +65,7 @@ func (x *Exchange) load(ctx context.Context, a swarm.Load) swarm.Loaded {
 		if e.Err != nil {
 			if errors.Is(e.Err, block.ErrNotFound) {
 				e.Missing, _ = w.Next()
-				e.Begun = len(w.Leaves()) > 0 && x.storedSize(ctx, w.Leaves()[0]) >= 0
+				e.Begun = x.hasBegun(ctx, a.Key.Root, w.Leaves())
 			}
 			return e
 		}
@@ -76,6 +76,16 @@ func (x *Exchange) load(ctx context.Context, a swarm.Load) swarm.Loaded {
 		e.Index.Sizes[i] = x.storedSize(ctx, c)
 	}
 	return e
+}
+
+// hasBegun reports whether the store has a DAG's first leaf. Peers see the answer in their credit, so a secret leaf
+// does not count for a public DAG.
+func (x *Exchange) hasBegun(ctx context.Context, root cid.Cid, leaves []cid.Cid) bool {
+	if len(leaves) == 0 {
+		return false
+	}
+	hidden := x.o.Secret != nil && x.o.Secret(leaves[0]) && !x.o.Secret(root)
+	return !hidden && x.storedSize(ctx, leaves[0]) >= 0
 }
 
 // check returns a swarm.Checked if the store has the block, and nil if not.
