@@ -17,7 +17,7 @@ const (
 	brakeDrained = 0.85
 	// standingTime is how long a queue must outlast braking to be attributed to other traffic.
 	standingTime = 4 * time.Second
-	// brakeRest is how long a Brake stays Engaged without seeing a queue, and how long Competing.
+	// brakeRest is how long a Brake stays Engaged at most without seeing a queue, and how long Competing.
 	brakeRest = 30 * time.Second
 	// staleTime is how long a rate holds without a new measurement.
 	staleTime = 2 * time.Second
@@ -40,12 +40,15 @@ const (
 //	          a queue builds up           slowing down does not drain it
 //	Released ──────────────────→ Engaged ───────────────────────────────→ Competing
 //	    ↑                           │                                        │
-//	    └────────── brakeRest ──────┴────────────────────────────────────────┘
+//	    └─── the queue has gone ────┴────────────── brakeRest ───────────────┘
 type Brake struct {
 	state BrakeState
 	until time.Time // when it is Released again
 	at    time.Time // of the last measurement
 	short time.Time // when the queue was last below its target
+
+	engagedAt time.Time
+	queuedAt  time.Time // when the queue was last above half of its target
 
 	// In bytes/s.
 	peak     float64 // the most that was delivered while Engaged
@@ -72,7 +75,7 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 	}
 	if b.state == Released && queue > 2*queueTarget && delivered > 0 {
 		// The delivered rate lags behind the capacity, most of all at the start.
-		*b = Brake{state: Engaged, at: now, short: now, capacity: brakeHigh * delivered}
+		*b = Brake{state: Engaged, at: now, short: now, engagedAt: now, capacity: brakeHigh * delivered}
 	}
 	if b.state != Engaged {
 		return
@@ -85,7 +88,14 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 	// slack is negative while the queue exceeds its target. Any queue above half of the target keeps the brake on.
 	slack := queueTarget - queue
 	if slack < queueTarget/2 {
-		b.until = now.Add(brakeRest)
+		b.queuedAt, b.until = now, now.Add(brakeRest)
+	}
+
+	// A burst of slow start engages the brake while the delivered rate is still a fraction of the capacity, and the
+	// estimate would need many seconds to catch up. So the brake outlasts a queue only by as long as that has lasted.
+	if now.Sub(b.queuedAt) > max(drainTime, b.queuedAt.Sub(b.engagedAt)) {
+		b.state = Released
+		return
 	}
 
 	// Move the estimate of the capacity in proportion to the slack, within bounds around the peak of the delivered

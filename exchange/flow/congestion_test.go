@@ -82,3 +82,24 @@ func TestBrakeBearsJitter(t *testing.T) {
 		t.Errorf("%.0f bytes/s of a line of 1 MB/s", mean)
 	}
 }
+
+// TestBrakeForgetsABurst: connections in slow start cause a queue before the acknowledgements show the line's rate.
+func TestBrakeForgetsABurst(t *testing.T) {
+	const step = 50 * time.Millisecond
+	for queued, want := range map[time.Duration]flow.BrakeState{4 * step: flow.Released, 60 * step: flow.Engaged} {
+		var b flow.Brake
+		now := time.Unix(1e9, 0)
+		observe := func(queue, span time.Duration) {
+			for range span / step {
+				now = now.Add(step)
+				b.Observe(now, queue, 1e6, true)
+			}
+		}
+
+		observe(50*time.Millisecond, queued)
+		observe(0, time.Second)
+		if b.State() != want {
+			t.Errorf("a second after a queue of %v: state %d, want %d", queued, b.State(), want)
+		}
+	}
+}
