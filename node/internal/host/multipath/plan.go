@@ -143,6 +143,17 @@ func (p plan) next() *flow {
 
 // overtakes reports whether a write that has left bytes to go on f should begin again on a better connection.
 func (p plan) overtakes(now time.Time, f *flow, left int) bool {
-	slow := float64(left) > stragglerTime.Seconds()*f.speed(now)
-	return slow && !slices.Contains(p.use, f) && p.use[0].speed(now) > clearLead*f.speed(now)
+	outlasts := func(d time.Duration) bool { return float64(left) > d.Seconds()*f.speed(now) }
+	if !outlasts(stragglerTime) || slices.Contains(p.use, f) {
+		return false
+	}
+
+	best := p.use[0]
+	if best.speed(now) > clearLead*f.speed(now) {
+		return true
+	}
+
+	// A lane that arrives after the last write has begun can show its rate only by taking one over.
+	unused := best.writes == 0 && best.stats.Sent < provenSize
+	return p.usesBBR() && unused && outlasts(slowStartTrips*best.stats.RTT)
 }

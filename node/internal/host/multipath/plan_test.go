@@ -51,3 +51,21 @@ func TestOnlyALongWriteIsOvertaken(t *testing.T) {
 		t.Error("want only the write that would take ten seconds on the old connection to move")
 	}
 }
+
+// A lost handshake delays the lane until the last blocks of a short transfer are all being written.
+func TestLateLaneTakesOverOneWrite(t *testing.T) {
+	main, now := measured(overQUIC, false, 200e3), time.Now()
+	late := &flow{kind: overTCP, hasBBR: true, stats: connstats.Stats{RTT: 100 * ms, Window: 35 << 10}}
+	p := makePlan(now, trying, []*flow{main, late})
+	if !p.overtakes(now, main, 1e6) {
+		t.Error("a write of five seconds stays beside an unused lane")
+	}
+	if p.overtakes(now, main, 350e3) {
+		t.Error("a write moves that would end within the lane's slow start")
+	}
+
+	late.writes++
+	if p.overtakes(now, main, 1e6) {
+		t.Error("a second write moves before the lane has shown its rate")
+	}
+}
