@@ -43,7 +43,6 @@ const (
 //	    └─── the queue has gone ────┴────────────── brakeRest ───────────────┘
 type Brake struct {
 	state BrakeState
-	until time.Time // when it is Released again
 	at    time.Time // of the last measurement
 	short time.Time // when the queue was last below its target
 
@@ -70,7 +69,7 @@ func (b *Brake) Rate(now time.Time) float64 {
 // Observe takes a measurement of the queue. delivered is the uplink's rate in bytes/s, and busy
 // says whether writes are waiting: an empty queue means nothing otherwise.
 func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, busy bool) {
-	if now.After(b.until) {
+	if now.Sub(b.queuedAt) > brakeRest {
 		b.state = Released
 	}
 	if b.state == Released && queue > 2*queueTarget && delivered > 0 {
@@ -88,7 +87,7 @@ func (b *Brake) Observe(now time.Time, queue time.Duration, delivered float64, b
 	// slack is negative while the queue exceeds its target. Any queue above half of the target keeps the brake on.
 	slack := queueTarget - queue
 	if slack < queueTarget/2 {
-		b.queuedAt, b.until = now, now.Add(brakeRest)
+		b.queuedAt = now
 	}
 
 	// A burst of slow start engages the brake while the delivered rate is still a fraction of the capacity, and the
