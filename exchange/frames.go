@@ -106,6 +106,18 @@ func (x *Exchange) closeChannel(id channelID) {
 	delete(x.receptions, id)
 }
 
+// hasChannelTo reports whether this side has an open channel to a peer.
+func (x *Exchange) hasChannelTo(p peer.ID) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for id := range x.receptions {
+		if id.peer == p {
+			return true
+		}
+	}
+	return false
+}
+
 // receptionOf returns the state of an open channel, or nil.
 func (x *Exchange) receptionOf(p peer.ID, channel uint32) *reception {
 	x.mu.Lock()

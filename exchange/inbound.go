@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/event"
@@ -175,6 +176,7 @@ func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 	take := r.takeMessage
 	if s.Protocol() == frame.Protocol {
 		take = r.takeFrame
+		r.isSource = x.hasChannelTo(p)
 	}
 	var err error
 	for err == nil {
@@ -198,6 +200,9 @@ type inStream struct {
 	stream network.Stream
 	reader *wire.Reader
 	buffer *recycle.Buffer // of the message that is being read; only a leaf's is ever released
+
+	isSource bool      // the stream carries frames, and we were fetching from the peer when it opened
+	begun    sync.Once // reports its first large frame
 }
 
 // allocate returns the memory for a message, or for its beginning.
@@ -225,14 +230,22 @@ func (x *Exchange) endRead(s network.Stream, err error) {
 
 var errSlow = errors.New("message too slow")
 
-// receiving tells the machine of the stream's protocol that size more bytes of a message have come,
-// and how many are left.
-func (r *inStream) receiving(ctx context.Context, size, left int) {
+// receiving tells the machine of the stream's protocol that more of a message has come.
+func (r *inStream) receiving(ctx context.Context, e swarm.Receiving) {
 	if r.stream.Protocol() == frame.Protocol {
-		r.x.post(ctx, swarm.Receiving{Peer: r.peer, Size: size, Left: left})
+		r.x.post(ctx, e)
 	} else {
-		r.x.post(ctx, swap.Receiving{Peer: r.peer, Size: size})
+		r.x.post(ctx, swap.Receiving{Peer: e.Peer, Size: e.Size})
 	}
+}
+
+// timeLeft returns how long the next piece of a message may take, after have bytes have arrived in elapsed.
+func (r *inStream) timeLeft(have int, elapsed time.Duration) time.Duration {
+	if !r.isSource {
+		return timeFor(have) - elapsed
+	}
+	behind := elapsed - time.Duration(have)*time.Second/sourceRateMin
+	return sourcePauseMax - max(0, behind)
 }
 
 // read reads one message, reports its progress, and passes it to take. A small message never waits
@@ -251,6 +264,9 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 			return err
 		}
 		defer r.bodies.Release(1)
+		if r.isSource {
+			r.begun.Do(func() { x.post(ctx, swarm.Begun{Peer: r.peer}) })
+		}
 	}
 
 	// reserved is the memory that libp2p's resource manager has granted for this message. It grows with the buffer.
@@ -264,7 +280,8 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 	pay := func(have int) {
 		if x.down.get() > 0 && !x.isNear(s.Conn()) {
 			// Time spent at our limit counts against neither the peer's deadline nor its idle timeout.
-			begun = begun.Add(x.down.pass(have-paid, ctx.Done(), func() { r.receiving(ctx, 0, length-have) }))
+			waiting := func() { r.receiving(ctx, swarm.Receiving{Peer: r.peer, Left: length - have}) }
+			begun = begun.Add(x.down.pass(have-paid, ctx.Done(), waiting))
 		}
 		paid = have
 	}
@@ -283,11 +300,13 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 			pay(have)
 		}
 		now := time.Now()
+		elapsed := now.Sub(begun)
 		if now.Sub(told) > progressEvery {
-			r.receiving(ctx, have-counted, length-have)
+			rate := float64(have) / max(elapsed, progressEvery).Seconds()
+			r.receiving(ctx, swarm.Receiving{Peer: r.peer, Size: have - counted, Left: length - have, Rate: rate})
 			told, counted = now, have
 		}
-		return s.SetReadDeadline(begun.Add(timeFor(have)))
+		return s.SetReadDeadline(now.Add(r.timeLeft(have, elapsed)))
 	})
 	var timeout interface{ Timeout() bool }
 	if errors.As(err, &timeout) && timeout.Timeout() {

@@ -30,6 +30,10 @@ const (
 	// within a message. Beyond that, a message must move at messageRateMin.
 	answerTime     = 10 * time.Second
 	messageRateMin = 100_000 / 8 // bytes/s: boxo goes on sending at 100 kbit/s
+	// The frames of a peer that we fetch from need only sourceRateMin, with pauses of up to sourcePauseMax. A leaf cannot
+	// be resumed, so downloads that share a slow link would otherwise never finish.
+	sourceRateMin  = 8_000 / 8 // bytes/s
+	sourcePauseMax = time.Minute
 
 	// entryRateMax and entryBurst limit the wants and presences that are read from a peer.
 	entryRateMax = 50_000 // per second

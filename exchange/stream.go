@@ -177,9 +177,10 @@ type outStream struct {
 	lent   bool
 	usedAt time.Time // when it was last returned
 
-	due   time.Time // its deadline
-	route Route
-	left  int // bytes of it that can be overtaken
+	// The message that is being written.
+	patience time.Duration // how long each piece may take
+	route    Route
+	left     int // bytes of it that can be overtaken
 }
 
 func (s *outStream) sendFrames(ctx context.Context, size int, frames ...frame.Frame) error {
@@ -241,8 +242,7 @@ func (s *outStream) attempt(size int, put func() error) error {
 	if paths := s.pool.x.o.Paths; paths != nil && s.pool.paced && s.conn == nil {
 		paths.Watch(s.stream.Conn())
 	}
-	s.due = time.Now().Add(timeFor(size))
-	s.stream.SetWriteDeadline(s.due)
+	s.patience = timeFor(size)
 	err := put()
 	if errors.Is(err, errOvertaken) {
 		s.finish() // a reset would also discard the earlier messages that the peer has not read yet
@@ -264,7 +264,8 @@ func (s *outStream) finish() {
 	s.stream = nil
 }
 
-// Write writes in pieces, each of which may have to wait for the pacers.
+// Write writes in pieces, each of which may have to wait for the pacers. Each has a deadline of its own, so the write
+// fails if the peer stops reading, but not because the link is slow.
 func (s *outStream) Write(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		if s.left > 0 && s.route.Overtaken(s.left) {
@@ -274,11 +275,11 @@ func (s *outStream) Write(p []byte) (n int, err error) {
 		if s.pool.paced {
 			for _, pacer := range s.pool.x.pacers(s.stream.Conn()) {
 				piece = piece[:min(len(piece), paceSize)]
-				// Our own delay does not count against the peer.
-				s.due = s.due.Add(pacer.pass(len(piece), s.pool.gone, func() {}))
-				s.stream.SetWriteDeadline(s.due)
+				pacer.pass(len(piece), s.pool.gone, func() {})
 			}
 		}
+
+		s.stream.SetWriteDeadline(time.Now().Add(s.patience))
 		var m int
 		m, err = s.stream.Write(piece)
 		n += m

@@ -31,6 +31,10 @@ const (
 	// nodesGapMin once some nodes have arrived.
 	answerTrips = 4
 	nodesGapMin = time.Second
+	// A slow peer may be silent for the time of pauseSize bytes, up to pauseMax: yamux delivers 64 KiB at once, and a
+	// lost packet holds up those behind it. Asking it again would only put a second copy on its link.
+	pauseSize = 128 << 10
+	pauseMax  = 30 * time.Second
 
 	forever = time.Duration(math.MaxInt64)
 )
@@ -78,9 +82,9 @@ func (r *remote) untilDeadline(now time.Time) time.Duration {
 }
 
 func (r *remote) untilStall(now time.Time) time.Duration {
-	left := r.src.IdleTimeout() - now.Sub(r.src.HeardAt())
+	left := max(r.src.IdleTimeout(), r.timing.pause) - now.Sub(r.src.HeardAt())
 	if r.asked > 0 {
-		left = min(left, upload.WaitMax-now.Sub(r.src.ProgressAt()))
+		left = min(left, max(upload.WaitMax, r.timing.pause)-now.Sub(r.src.ProgressAt()))
 	}
 	for _, l := range r.links {
 		if l.owesAnswer() {
@@ -88,6 +92,15 @@ func (r *remote) untilStall(now time.Time) time.Duration {
 		}
 	}
 	return left
+}
+
+// pauseAt returns the silence that is normal at a rate in bytes/s, or 0 if the rate is unknown.
+func pauseAt(rate float64) time.Duration {
+	if rate <= 0 {
+		return 0
+	}
+	seconds := min(pauseSize/rate, pauseMax.Seconds())
+	return time.Duration(seconds * float64(time.Second))
 }
 
 // untilDoubt returns how much longer a new peer has, which is forever if there is no reason for

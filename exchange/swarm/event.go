@@ -78,11 +78,14 @@ type (
 		Peer   peer.ID
 		Frames []frame.Frame
 	}
+	// Begun means that the first large frame of a stream has begun to arrive.
+	Begun struct{ Peer peer.ID }
 	// Receiving means that size more bytes of nodes or of a leaf came in.
 	Receiving struct {
 		Peer peer.ID
-		Size int // bytes
-		Left int // bytes of the frame that are still to come; 0 if unknown
+		Size int     // bytes
+		Left int     // bytes of the frame that are still to come; 0 if unknown
+		Rate float64 // bytes/s of the frame so far; 0 if unknown
 	}
 	// Walked means that some of the nodes have arrived and were verified.
 	Walked struct {
@@ -184,6 +187,7 @@ func (e PathLossy) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.noteL
 func (e PathDepth) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.setPathDepth) }
 func (e Provider) apply(m *Machine)   { m.provider(e) }
 func (e Frames) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.frames) }
+func (e Begun) apply(m *Machine)      { machine.From(m.peers[e.Peer], e, m.begun) }
 func (e Receiving) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.receiving) }
 func (e Walked) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.walked) }
 func (e Indexed) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.indexed) }

@@ -177,7 +177,8 @@ func (m *Machine) recall(d *dag, r *remote) {
 }
 
 // missing reclaims a leaf that could not be fetched by CID either, as long as new leaves keep appearing in the
-// crowd: one of its peers has a source that we cannot reach, and may be choked there.
+// crowd: one of its peers has a source that we cannot reach, and may be choked there. It also reclaims the leaf of
+// a slow peer that has resumed sending.
 func (m *Machine) missing(e Missing) {
 	d := m.fetches[e.ID]
 	if d == nil || d.state != dagKnown {
@@ -185,10 +186,17 @@ func (m *Machine) missing(e Missing) {
 	}
 	s := &d.fetch.shortage
 	i, ok := d.number[e.Cid]
+	if !ok || !s.handedOver.has(i) {
+		return
+	}
+
+	coming := slices.ContainsFunc(d.links, func(l *link) bool {
+		return l.mine.state == channelOpen && l.has.has(i) && l.r.isSending(m.now)
+	})
 	crowd := slices.ContainsFunc(d.links, func(l *link) bool {
 		return l.theirs.state == channelOpen && !l.r.src.IsStalled() && d.fetch.permits(l.r.id)
 	})
-	if ok && s.handedOver.has(i) && crowd && m.now.Sub(s.appearedAt) < chokedMax {
+	if coming || (crowd && m.now.Sub(s.appearedAt) < chokedMax) {
 		s.handedOver.remove(i)
 		s.active, s.since = true, m.now
 		m.touch(d)

@@ -6,10 +6,21 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
+// begun gives the first leaf of a peer time to show its rate. On a slow link, slow start ends in losses that take
+// seconds to repair.
+func (m *Machine) begun(r *remote, _ Begun) {
+	if r.src.Blocks() == 0 && r.timing.pause == 0 {
+		r.timing.pause = upload.WaitMax
+		m.progress(r)
+	}
+}
+
 func (m *Machine) receiving(r *remote, e Receiving) {
+	r.timing.pause = pauseAt(e.Rate)
 	m.progress(r)
 	if r.asked > 0 {
 		if r.src.Partial == 0 {
@@ -62,6 +73,9 @@ func (m *Machine) measure(l *link, leaf, size int) {
 	}
 	if f := l.d.fetch; f != nil {
 		f.downlink.Came(m.now, max(0, size-src.Partial))
+	}
+	if src.Blocks() == 0 && src.Partial == 0 {
+		t.pause = 0 // the first leaf has come at once
 	}
 	t.left = 0
 	src.Delivered(m.now, size)

@@ -52,6 +52,7 @@ func (g grant) isChoked() bool { return g.size <= 0 }
 type timing struct {
 	began   time.Time     // when the current leaf began to arrive
 	left    int           // bytes of it that are still to come
+	pause   time.Duration // the silence that is normal at the rate of the latest frame
 	head    int           // bytes that arrived at that moment
 	rate    float64       // bytes/s within the last leaf; 0 if unknown
 	took    time.Duration // of the last leaf, from when it was next in line
@@ -128,6 +129,11 @@ func (r *remote) rtt() time.Duration { return r.src.Window.RTT }
 
 // owes reports whether anything is expected of the peer.
 func (r *remote) owes() bool { return r.asked > 0 || slices.ContainsFunc(r.links, (*link).owesAnswer) }
+
+// isSending reports whether the peer's last bytes are recent for its rate.
+func (r *remote) isSending(now time.Time) bool {
+	return !r.src.OnProbation() && now.Sub(r.src.ProgressAt()) < r.timing.pause
+}
 
 // feedsReader reports whether the peer is asked for leaves of a DAG that is being read.
 func (r *remote) feedsReader() bool {

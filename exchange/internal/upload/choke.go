@@ -17,6 +17,8 @@ const (
 const (
 	// WaitMax is how long a requester waits for a byte from a peer that keeps saying it is alive.
 	WaitMax = 15 * time.Second
+	// turnWaitMax is how long a requester is kept waiting for a turn. It leaves the answer time to arrive.
+	turnWaitMax = WaitMax * 2 / 3
 	// keepalivePeriod is how often a peer with queued requests hears that it is not forgotten.
 	keepalivePeriod = time.Second
 
@@ -64,7 +66,7 @@ func (s *Scheduler) Rotate() {
 
 	// Choose the peers. Near ones under a tight limit have slots of their own, and those on lossy paths need none.
 	chosen := make(map[*Peer]bool, s.unchokeCount)
-	if turns := s.o.Pace.Turns(WaitMax * 2 / 3); turns < s.unchokeCount {
+	if turns := s.o.Pace.Turns(turnWaitMax); turns < s.unchokeCount {
 		// Unchoke no more peers than the limit can serve before they give up on us.
 		s.elect(filter(interested, func(p *Peer) bool { return !p.Near }), chosen, turns)
 		s.elect(filter(interested, func(p *Peer) bool { return p.Near }), chosen, len(chosen)+s.unchokeCount)
@@ -86,6 +88,7 @@ func (s *Scheduler) Rotate() {
 		default:
 			s.allow(p, allowAlone)
 		}
+		s.refuseOverdue(p)
 	}
 
 	// While the uplink is idle, the choked peers get their chance sooner.
@@ -94,6 +97,21 @@ func (s *Scheduler) Rotate() {
 		period = idlePeriod
 	}
 	s.machines[Swarm].Set(&s.rotation, s.now.Add(period))
+}
+
+// refuseOverdue returns the requests of a peer whose turn is late, as on a slow uplink. The peer asks again and keeps
+// its place. Left waiting, it would take this node for stalled.
+func (s *Scheduler) refuseOverdue(p *Peer) {
+	since := p.choke.waitingSince
+	switch {
+	case !p.hasRequests() || len(p.replies) > 0:
+		p.choke.waitingSince = time.Time{}
+	case !since.After(p.lastTurn):
+		p.choke.waitingSince = s.now
+	case s.now.Sub(since) >= turnWaitMax:
+		p.choke.waitingSince = time.Time{}
+		p.client.Refuse()
+	}
 }
 
 // elect adds candidates to chosen until it holds count peers: first those that keep their slot, then those that

@@ -58,9 +58,10 @@ type Peer struct {
 
 // choke is the result of the rotations for one peer.
 type choke struct {
-	allowance  int       // bytes it may request
-	unchokedAt time.Time // when it last left Choked
-	renewedAt  time.Time // when its current holdTime began
+	allowance    int       // bytes it may request
+	unchokedAt   time.Time // when it last left Choked
+	renewedAt    time.Time // when its current holdTime began
+	waitingSince time.Time // when a rotation first found it with requests and no reply; or zero
 }
 
 // Add registers a peer of the swarm protocol.
