@@ -23,6 +23,7 @@ var errUnrecorded = errors.New("the repo has no record of them; repeat share --l
 type exclusions struct {
 	*ignore.Standing        // nil until the first Publish
 	recorded         string // the node's text; "" if it has none
+	copied           string // the text that this run has last saved in the copies
 	isOlderDaemon    bool   // the daemon cannot store exclusions
 }
 
@@ -47,6 +48,9 @@ func (p *Publisher) recallExclusions(ctx context.Context) error {
 		if x.Standing, err = ignore.ParseStanding(x.recorded); err != nil {
 			return fmt.Errorf("read the exclusions of %s: %w; upgrade p2pnode, or replace them with --reset-excludes", p.share.Live, err)
 		}
+		if err := p.recallCopies(x.Standing); err != nil {
+			return err
+		}
 	}
 	if flags := x.Flags(); flags != "" {
 		p.o.Note("the share keeps its exclusions: %s; to replace them, use --reset-excludes", flags)
@@ -63,14 +67,22 @@ func (p *Publisher) recallExclusions(ctx context.Context) error {
 // recordExclusions stores the exclusions that a scan has applied, unless the share is yet to be made.
 func (p *Publisher) recordExclusions(ctx context.Context) error {
 	x := &p.exclusions
-	if p.last == nil || x.isOlderDaemon || x.Text() == x.recorded {
+	if p.last == nil || x.isOlderDaemon {
 		return nil
 	}
-	err := p.o.Client.SetExclusions(ctx, p.o.Add.Share.Live, x.Text())
-	if err == nil {
-		x.recorded = x.Text()
+
+	text := x.Text()
+	if text != x.recorded {
+		if err := p.o.Client.SetExclusions(ctx, p.o.Add.Share.Live, text); err != nil {
+			return err
+		}
+		x.recorded = text
 	}
-	return err
+	if text != x.copied {
+		p.saveCopies(text)
+		x.copied = text
+	}
+	return nil
 }
 
 // checkUnrecorded guards a share whose exclusions are unknown, because an earlier release has made it. A path that is

@@ -39,6 +39,8 @@ type PublishOptions struct {
 	Once bool
 	// ResetExcludes makes Watch.Ignore replace the share's exclusions, to which it is otherwise added.
 	ResetExcludes bool
+	// CopyFolders hold copies of the exclusions, which outlive a rollback of the repo. Default: none.
+	CopyFolders []string
 	// Ticket is that of a share which the publisher continues, with the recorded exclusions. Default: the first version
 	// finds the share, or makes it.
 	Ticket string

@@ -107,11 +107,12 @@ func (a *app) resumeOptions(repo string, f folders.Folder) live.PublishOptions {
 	report := &ignore.Report{Warn: func(message string) { warn("%s", message) }}
 	share := &control.ShareOptions{Live: f.Path, Public: flags.Public, Internet: flags.Internet}
 	return live.PublishOptions{
-		Repo:   repo,
-		Ticket: f.Ref,
-		Warn:   warn,
-		Note:   about(f.Path, a.Note),
-		Add:    control.AddOptions{Name: flags.Name, InPlace: flags.InPlace, Share: share},
+		Repo:        repo,
+		CopyFolders: live.CopyFolders(repo),
+		Ticket:      f.Ref,
+		Warn:        warn,
+		Note:        about(f.Path, a.Note),
+		Add:         control.AddOptions{Name: flags.Name, InPlace: flags.InPlace, Share: share},
 		Watch: scan.Watch{
 			Source:  scan.Source{Ignore: ignore.Options{Report: report}},
 			Options: scan.Options{Private: scan.OpenPrivate(repo), Mode: flags.Mode, Mtime: flags.Mtime},

@@ -154,6 +154,7 @@ func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptio
 	p.Add = control.AddOptions{Name: cmp.Or(o.name, shareName(args[0])), Share: &o.ShareOptions, InPlace: o.inPlace}
 	p.Watch = scan.Watch{Source: source, AllowDeletes: o.allowDeletes, Options: scan.Options{Private: scan.OpenPrivate(p.Repo), Mode: o.mode, Mtime: o.mtime}}
 	p.Once = o.once
+	p.CopyFolders = live.CopyFolders(p.Repo)
 	p.ResetExcludes = o.resetExcludes
 	p.Warn, p.Note = a.Warn, a.Note
 	return p, err

@@ -95,6 +95,38 @@ func (s *Standing) Extend(o Options) Options {
 	return o
 }
 
+// Tighten makes s also exclude every path that another record of the same share excludes. Either may be the newer one.
+func (s *Standing) Tighten(other *Standing) {
+	s.exclude = stricter(s.exclude, other.exclude)
+	s.git = s.git || other.git
+	if s.files == nil {
+		s.files = make(map[string][]string)
+	}
+	for file, lines := range other.files {
+		s.files[file] = stricter(s.files[file], lines)
+	}
+	s.text = ""
+}
+
+// stricter returns patterns that exclude every path that a or b excludes. The last match decides, so a "!" pattern is
+// safe only in their common beginning.
+func stricter(a, b []string) []string {
+	common := 0
+	for common < min(len(a), len(b)) && a[common] == b[common] {
+		common++
+	}
+
+	patterns := slices.Clone(a[:common])
+	added := make(map[string]bool)
+	for _, pattern := range slices.Concat(a[common:], b[common:]) {
+		if !strings.HasPrefix(pattern, "!") && !added[pattern] {
+			added[pattern] = true
+			patterns = append(patterns, pattern)
+		}
+	}
+	return patterns
+}
+
 // height returns how many folders above the root have had patterns. s may be nil.
 func (s *Standing) height() (levels int) {
 	if s == nil {
