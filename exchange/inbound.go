@@ -286,10 +286,15 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 		paid = have
 	}
 
-	// The callback runs before each piece is read, with the bytes that have arrived and the size of the buffer. The
+	// The callback runs before each read, with the bytes that have arrived and the size of the buffer. The
 	// deadline moves with those bytes, so a large message gets more time but must keep a minimum rate.
+	stepped, steppedAt := 0, begun
 	defer func() { r.buffer = nil }()
 	buf, err := r.reader.BytesIn(r.allocate, length, func(have, size int) error {
+		if size <= reserved && have-stepped < stepSize && time.Since(steppedAt) < stepTime {
+			return nil
+		}
+
 		if size > reserved {
 			if err := s.Scope().ReserveMemory(size-reserved, network.ReservationPriorityMedium); err != nil {
 				return err
@@ -299,7 +304,9 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 		if length > smallMax {
 			pay(have)
 		}
+
 		now := time.Now()
+		stepped, steppedAt = have, now
 		elapsed := now.Sub(begun)
 		if now.Sub(told) > progressEvery {
 			rate := float64(have) / max(elapsed, progressEvery).Seconds()

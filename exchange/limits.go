@@ -66,6 +66,9 @@ const (
 	savedMax      = 1 << 16 // CIDs of blocks that were stored lately
 	addrTime      = 10 * time.Minute
 	progressEvery = 20 * time.Millisecond // minimum time between two progress reports of an inbound message
+	// An inbound message is accounted for after stepSize bytes, or after stepTime, so that a slow sender does not seem silent.
+	stepSize = 32 << 10
+	stepTime = 500 * time.Millisecond
 	// pieceSize is how much of an outbound message is written at a time. With its 12-byte header it is yamux's
 	// largest frame, which is exactly four TLS records.
 	pieceSize = 64<<10 - 12

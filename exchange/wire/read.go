@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
@@ -21,10 +20,8 @@ const (
 	// readAhead is the size in bytes of the buffer under the Reader: most small
 	// messages cost one read of the stream.
 	readAhead = 4 << 10
-	// pieceMax is how many bytes are read between two calls of the Gate. A piece ends early after pieceTime, so
-	// that a slow sender does not seem silent.
-	pieceMax  = 32 << 10
-	pieceTime = 500 * time.Millisecond
+	// pieceMax is the most bytes that are read between two calls of the Gate.
+	pieceMax = 32 << 10
 )
 
 // Gate is asked before more of a message is read, when have bytes have arrived
@@ -101,7 +98,8 @@ func (r *Reader) BytesIn(alloc func(size int) []byte, length int, gate Gate) ([]
 			buf = grown
 		}
 
-		n, err := r.readPiece(buf[have:min(len(buf), have+pieceMax)])
+		pieceEnd := have - have%pieceMax + pieceMax
+		n, err := io.ReadAtLeast(r.r, buf[have:min(len(buf), pieceEnd)], 1)
 		have += n
 		if err != nil {
 			if errors.Is(err, io.EOF) {
@@ -113,19 +111,4 @@ func (r *Reader) BytesIn(alloc func(size int) []byte, length int, gate Gate) ([]
 
 	r.last = length
 	return buf, nil
-}
-
-// readPiece reads until p is full, or until a read returns after pieceTime.
-func (r *Reader) readPiece(p []byte) (n int, _ error) {
-	began := time.Now()
-	for {
-		more, err := r.r.Read(p[n:])
-		n += more
-		if n == len(p) {
-			return n, nil
-		}
-		if err != nil || time.Since(began) >= pieceTime {
-			return n, err
-		}
-	}
 }
