@@ -47,6 +47,11 @@ func (m *Machine) receiving(r *remote, e Receiving) {
 	r.progress(m.now)
 	r.src.Receiving(m.now, e.Size)
 	r.src.Partial = min(r.src.Partial, flow.WindowMax) // not every message turns out to hold blocks
+
+	// Until its first block, only these bytes show that a peer is slow, and the next review may be seconds away.
+	if r.src.Blocks() == 0 {
+		m.touchSessions(r)
+	}
 }
 
 // block takes a verified block from a peer. One that is not wanted is a duplicate if its want has ended lately, and
