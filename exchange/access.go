@@ -30,6 +30,24 @@ func (s *Session) Restrict(may func(peer.ID) bool) {
 	s.x.mu.Lock()
 	s.may = may
 	s.x.mu.Unlock()
+	s.askOnly(may)
+}
+
+// Avoid keeps the session from asking the peers for which avoids is true. Unlike with Restrict, which it must not be
+// combined with, the session's CIDs are no secret, and it searches for providers as usual. avoids must be safe for
+// concurrent use and not block; call Reconsider when its answers change.
+func (s *Session) Avoid(avoids func(peer.ID) bool) {
+	isOutsider := s.x.o.Outsider
+	s.askOnly(func(p peer.ID) bool {
+		if isOutsider != nil && isOutsider(p) {
+			return false
+		}
+		return !avoids(p)
+	})
+}
+
+// askOnly tells both machines which peers the session may ask.
+func (s *Session) askOnly(may func(peer.ID) bool) {
 	s.x.post(context.Background(), func(ctx context.Context, d *driver) {
 		if s.x.sessionOpen(s.id) { // otherwise nothing would free the state
 			d.restrictions[s.id] = may

@@ -36,7 +36,7 @@ func (d *driver) deliverAndCancel(ctx context.Context, b block.Block, from peer.
 func (d *driver) deliverStored(ctx context.Context, b block.Block) {
 	for _, w := range d.x.takeWaiting(b.Cid()) {
 		d.stepSwap(ctx, swap.Drop{Session: w.s.id, Cids: []cid.Cid{b.Cid()}})
-		w.wake(result{b: b})
+		w.wake(result{b: b, stored: true})
 	}
 }
 

@@ -52,6 +52,7 @@ type waiter struct {
 	s    *Session
 	ch   chan result   // buffers one result
 	loan *recycle.Loan // takes the bytes in place of the result; nil for most
+	anew bool          // only a later arrival counts: see Refetch
 }
 
 // take returns the waiter's view of a block: the zero Block if it only waits for the arrival, or borrows the bytes.
@@ -83,8 +84,10 @@ func (w *waiter) wake(r result) {
 }
 
 type result struct {
-	b   block.Block
-	err error
+	b      block.Block
+	sender peer.ID // empty for an HTTP provider
+	stored bool    // the block has reached the store without the exchange, and has no sender
+	err    error
 }
 
 // Session opens a session that lives until ctx ends.
@@ -137,13 +140,38 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		}
 	}
 
-	if err := x.post(ctx, swap.Want{Session: s.id, Cids: []cid.Cid{c}}); err != nil {
+	r := s.request(ctx, c, w)
+	return r.b, r.err
+}
+
+// Refetch is like Get, but returns only bytes that arrive from the network after the call, which proves that their
+// sender has the block. They may answer the request of another session. sender is empty for an HTTP provider.
+func (s *Session) Refetch(ctx context.Context, c cid.Cid) (_ block.Block, sender peer.ID, _ error) {
+	if err := block.Check(c); err != nil {
+		return block.Block{}, "", fmt.Errorf("fetch: %w", err)
+	}
+	for {
+		w := &waiter{s: s, ch: make(chan result, 1), anew: true}
+		if _, _, err := s.x.await(c, w); err != nil {
+			return block.Block{}, "", err
+		}
+		if r := s.request(ctx, c, w); !r.stored {
+			return r.b, r.sender, r.err
+		}
+	}
+}
+
+// request posts the want of a registered waiter, and waits for its result.
+func (s *Session) request(ctx context.Context, c cid.Cid, w *waiter) result {
+	x := s.x
+	err := x.post(ctx, swap.Want{Session: s.id, Cids: []cid.Cid{c}})
+	if err != nil {
 		x.abandon(c, w)
-		return block.Block{}, fmt.Errorf("fetch %s: %w", c, err)
+		return result{err: fmt.Errorf("fetch %s: %w", c, err)}
 	}
 	select {
 	case r := <-w.ch:
-		return r.b, r.err
+		return r
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-s.done:
@@ -161,7 +189,7 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if x.abandon(c, w) {
 		x.post(context.Background(), swap.Drop{Session: s.id, Cids: []cid.Cid{c}})
 	}
-	return block.Block{}, err
+	return result{err: err}
 }
 
 // phase returns the session's current phase, or its last one if it has ended.
@@ -201,7 +229,7 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 func (x *Exchange) await(c cid.Cid, w *waiter) (block.Block, whereabouts, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if b, ok := x.pending[c]; ok {
+	if b, ok := x.pending[c]; ok && !w.anew {
 		return w.take(b), blockUnsaved, nil
 	}
 	if w.ch == nil && x.sessions[w.s.id] == nil { // nothing would end the wait
@@ -296,7 +324,7 @@ func (x *Exchange) deliver(b received, from peer.ID, sessions []uint64) int64 {
 	x.mu.Unlock()
 
 	for _, w := range list {
-		w.wake(result{b: w.take(b)})
+		w.wake(result{b: w.take(b), sender: from})
 	}
 	if twice {
 		return 0
