@@ -223,10 +223,11 @@ folders:
 levels:
 	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test -count=1 -timeout 2h -v ./cmd/p2pnode/internal/live -run UsageLevelsOff $(SIZE) -live.versions $(call size,1000,50000)
 
-# The features against each other, from a new seed each night; then with each seeded mistake.
+# The features against each other, and the test of twins, from new seeds each night; then with each seeded mistake.
 MODEL_STEPS = $(call size,300,100000)
 model:
 	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test ./testground/internal/campaign/model -timeout 6h -v -run TestModel -model.steps $(MODEL_STEPS) -model.seed $(shell date +%s)
+	TMPDIR=$(or $(wildcard /dev/shm),$(TMPDIR)) $(GO) test ./testground/internal/campaign/model -timeout 2h -run TestTwins -twins.sequences $(call size,30,2000) -twins.first $(shell date +%s)
 	$(GO) test ./testground/internal/campaign/model -timeout 1h -run TestMistakes/$(call size,shares-are-no-roots,.) -model.mistakes
 
 # Operations, as root on Linux: packages, the manifests, and an hour against a storage limit.

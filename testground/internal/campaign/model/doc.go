@@ -5,6 +5,9 @@
 // It consists of tests alone, and uses the exported API of package node. It does not cover the
 // commands, the control API or power loss.
 //
+// twins_test.go needs no model: it compares the answers of two nodes that differ only in their
+// private content.
+//
 // A feature adds its rows to the table in operations_test.go. A new invariant also gets a seeded
 // mistake in mistakes_test.go.
 //
