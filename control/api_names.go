@@ -90,6 +90,7 @@ func (s *server) resolveRef(ctx context.Context, p *params) {
 		var path string
 		path, p.err = s.node.ResolveName(ctx, ref, node.ResolveOptions{})
 		p.query.Set("ref", path)
+		p.resolved = true
 	}
 }
 

@@ -64,8 +64,16 @@ func (c *Client) IsPinned(ctx context.Context, root string) (pinned bool, err er
 // pin fetches the DAG below ref and pins it.
 func (s *server) pin(ctx context.Context, r *request, ref unixfs.Path) (any, error) {
 	name := r.text("name")
-	root, err := s.node.Pin(ctx, ref, name, reportPin(r.out))
+	root, err := s.pinner(r).Pin(ctx, ref, name, reportPin(r.out))
 	return Pin{Cid: root.String(), Name: name}, err
+}
+
+// pinner keeps the owner of a name from publishing a share of this node by pointing at it.
+func (s *server) pinner(r *request) *node.Node {
+	if r.resolved {
+		return adapter.Of(s.node).Pinning(adapter.ChosenByStranger)
+	}
+	return s.node
 }
 
 // updatePin is pin that replaces the pin in the parameter old.
@@ -78,7 +86,7 @@ func (s *server) updatePin(ctx context.Context, r *request) (any, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	root, err := s.node.UpdatePin(ctx, old, ref, reportPin(r.out))
+	root, err := s.pinner(r).UpdatePin(ctx, old, ref, reportPin(r.out))
 	return Pin{Cid: root.String()}, err
 }
 

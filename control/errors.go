@@ -119,6 +119,8 @@ func specificClasses() []class {
 		{CodeGeneral, "nothing was changed: repeat the command", true, is(crdt.ErrEpoch)},
 		{CodeNotFound, "to list the members: p2pnode doc writers NAME", false, is(crdt.ErrMember)},
 		{CodeUsage, "", false, is(crdt.ErrVersion, replica.ErrPerson, replica.ErrRecoveryKey)},
+		// A pin that links to private content, whose message has the remedy
+		{CodeNotFound, "", false, func(err error) bool { return errors.Is(err, node.ErrPrivate) && errors.Is(err, block.ErrNotFound) }},
 		// Files in place
 		{CodeNotFound, "restore the file or mount its disk, or share or add it again from where it is now", true, as[*inplace.FileError]},
 		{CodeAuth, "the daemon must see the file at the same path, and have permission to read it; otherwise omit --in-place", false, is(inplace.ErrUnreachable)},

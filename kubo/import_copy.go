@@ -152,7 +152,7 @@ func aboutPin(pin fsrepo.Pin) Problem {
 func (c *copier) pin(ctx context.Context, pin fsrepo.Pin) (err error) {
 	name := strings.ToValidUTF8(pin.Name[:min(len(pin.Name), nameSizeMax)], "")
 	if !pin.Direct {
-		_, err = c.node.Pin(ctx, unixfs.Path{Root: pin.Cid}, name, nil)
+		_, err = adapter.Of(c.node).Pinning(adapter.Unchecked).Pin(ctx, unixfs.Path{Root: pin.Cid}, name, nil)
 		return err
 	}
 	err = c.node.PinDirect(ctx, pin.Cid, name)

@@ -106,12 +106,24 @@ func (w *BlockWriter) Pin(ctx context.Context, name string, roots ...cid.Cid) er
 			if _, err := unixfs.Fetch(ctx, n.Local(), root, unixfs.FetchOptions{}); err != nil {
 				return err
 			}
+			if err := w.checkLinks(ctx, root); err != nil {
+				return err
+			}
 			if err := n.collector.CopyIn(ctx, n.Local(), root); err != nil {
 				return err
 			}
 		}
 		return n.putPins(ctx, roots, name)
 	})
+}
+
+// checkLinks refuses a root that would publish private blocks, unless the caller has named or written those.
+func (w *BlockWriter) checkLinks(ctx context.Context, root cid.Cid) error {
+	n := w.add.node
+	if n.pinsInPublic(ctx, root) {
+		return n.checkImported(ctx, root, w.add.batch.lease)
+	}
+	return n.checkSource(LocalOnly(ctx), root, root)
 }
 
 // putPins records the pins of DAGs that are here, and provides them.

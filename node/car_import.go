@@ -103,7 +103,7 @@ func (im *Importer) store(ctx context.Context, r io.Reader) ([]cid.Cid, error) {
 }
 
 // Pin pins the roots that CanBePinned; an existing pin keeps its name. It fetches nothing: if a root is incomplete,
-// the error is ErrCAR and none is pinned.
+// the error is ErrCAR and none is pinned. If a root needs a private block that no archive holds, it is ErrPrivate.
 func (im *Importer) Pin(ctx context.Context, roots []cid.Cid) (err error) {
 	ctx, end, err := im.add.begin(ctx)
 	if err != nil {
@@ -124,6 +124,9 @@ func (im *Importer) Pin(ctx context.Context, roots []cid.Cid) (err error) {
 		}
 		if err != nil {
 			return fmt.Errorf("import: root %s is not complete: %w: %w", root, ErrCAR, err)
+		}
+		if err := n.checkImported(ctx, root, im.add.batch.lease); err != nil {
+			return fmt.Errorf("import %s: %w", root, err)
 		}
 		if err := n.collector.CopyIn(ctx, n.Local(), root); err != nil {
 			return fmt.Errorf("import %s: %w", root, err)

@@ -34,7 +34,8 @@ var ErrOffline = errors.New("node is offline")
 // Node is a running peer. Its methods are safe for concurrent use.
 type Node struct {
 	// Public copies the struct, so all state that changes after Open lies behind pointers.
-	public bool
+	public    bool
+	pinChoice adapter.PinChoice
 	adapterHandle
 
 	life   *lifetime.Lifetime // nil in a zero Node

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
@@ -75,6 +76,10 @@ const pinProgressInterval = 200 * time.Millisecond
 // Pin fetches and pins the DAG below path. On success the blocks and the pin are on disk. An existing pin of that
 // root is renamed, unless name is empty. progress, if not nil, is called periodically by one goroutine, and not after
 // Pin returns. An interrupted Pin leaves a [Download]. Blocks that lie in place are copied into the repo.
+//
+// Pinned content is public. A path that begins at private content, such as a share, publishes its blocks on purpose.
+// Any other private block must also arrive from a public source, or the error is ErrPrivate. For a path that a
+// stranger has chosen, as by a name, use the Pin of [Node.Public].
 func (n *Node) Pin(ctx context.Context, path unixfs.Path, name string, progress func(PinProgress)) (_ cid.Cid, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -157,10 +162,11 @@ func (n *Node) fetchAndKeep(ctx context.Context, call *lifetime.Call, path unixf
 	end := func() {}
 	defer func() { end() }()
 	outer := ctx
+	public := n.pinsInPublic(ctx, path.Root)
 	err = n.collector.WithRoom(ctx, func() error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		g := n.Session(ctx)
+		g := n.newSession(ctx, public)
 		var visited func(unixfs.Totals)
 		if progress != nil {
 			var stop func()
@@ -177,8 +183,17 @@ func (n *Node) fetchAndKeep(ctx context.Context, call *lifetime.Call, path unixf
 		}
 		return n.storeAll(ctx, g, root, visited)
 	})
+	if err != nil && public {
+		return cid.Undef, n.explainHidden(ctx, err)
+	}
 	if err != nil {
 		return cid.Undef, err
+	}
+
+	if !public && n.pinChoice != adapter.Unchecked {
+		if err := n.checkSource(ctx, path.Root, root); err != nil {
+			return cid.Undef, err
+		}
 	}
 	return root, keep(root)
 }

@@ -30,7 +30,8 @@ func (n *Node) fetchChanges(ctx context.Context, old, next cid.Cid) error {
 
 	// Fetch the changed folders level by level, and collect the changed files. If there are too many changes, the whole
 	// DAG is fetched as one instead.
-	folders, changes := n.Session(ctx), 0
+	public := n.pinsInPublic(ctx, next)
+	folders, changes := n.newSession(ctx, public), 0
 	var files []cid.Cid
 	err := dag.Walker{Blocks: n.store, IsLeaf: n.files.IsLeaf}.Changes(ctx, old, next, func(level []cid.Cid) (below []cid.Cid, _ error) {
 		changes += len(level)
@@ -68,7 +69,7 @@ func (n *Node) fetchChanges(ctx context.Context, old, next cid.Cid) error {
 		fetches.Go(func() error {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
-			s := n.Session(ctx)
+			s := n.newSession(ctx, public)
 			s.FetchDAG(c, exchange.FetchOptions{})
 			return n.storeAll(ctx, s, c, nil)
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/multiformats/go-multihash"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -88,9 +89,9 @@ func (n *Node) PinNewest(ctx context.Context, ref, name string, progress func(Pi
 // readerFor keeps the owner of a name from publishing this node's private blocks by linking to them.
 func (n *Node) readerFor(f pin.Following) *Node {
 	if f.Private {
-		return n
+		return adapterAPI{n}.Pinning(adapter.Unchecked)
 	}
-	return n.Public()
+	return adapterAPI{n}.Pinning(adapter.ChosenByStranger)
 }
 
 func (n *Node) putFollowing(ctx context.Context, f pin.Following) error {
@@ -203,6 +204,9 @@ func (n *Node) move(ctx context.Context, f *pin.Following, to Version) error {
 	next := *f
 	next.Cid, next.Sequence = to.Cid, to.Sequence
 	err := n.collector.WithRoom(ctx, func() error { return n.readerFor(next).fetchChanges(ctx, f.Cid, to.Cid) })
+	if err != nil && !next.Private {
+		return n.explainHidden(ctx, err)
+	}
 	if err == nil {
 		err = n.putFollowing(ctx, next)
 	}

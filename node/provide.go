@@ -82,6 +82,9 @@ func (n *Node) withdrawContent(ctx context.Context) error {
 
 // collected drops the provider records and labels of blocks that were removed.
 func (n *Node) collected(ctx context.Context) {
+	if err := n.hideSurvivors(ctx); err != nil && ctx.Err() == nil {
+		n.log.Warn("cannot drop the public copies of private blocks", "err", err)
+	}
 	n.reconcileProvided(ctx)
 	if err := n.holders.Prune(ctx, n.collector.Gone); err != nil && ctx.Err() == nil {
 		n.log.Warn("cannot drop the labels of removed blocks", "err", err)

@@ -7,14 +7,19 @@ import (
 )
 
 // Public returns a view of the node for reads on behalf of untrusted clients, such as a public gateway's. Its
-// sessions, files, pins, exports, block lists and provider lookups treat private blocks as if no peer had them, under
-// any context.
+// sessions, files, pins, exports, block lists and provider lookups treat private blocks as missing, under any context.
+// They ask peers for such a block by its CID, and get it only from one that would send it to anyone.
 //
 // In all else the view is the node itself: it has the same tickets, documents, keys and backups, and closing either
 // closes both.
 func (n *Node) Public() *Node {
-	view := *n
+	view := n.newView()
 	view.public = true
+	return view
+}
+
+func (n *Node) newView() *Node {
+	view := *n
 	view.adapterHandle = adapter.NewHandle(&adapterAPI{&view})
 	return &view
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
@@ -116,4 +117,51 @@ func TestPublicViewOfAZeroNode(t *testing.T) {
 		t.Errorf("got %v, want five errors", errs)
 	}
 	must.Succeed(t, n.Close())
+}
+
+// The sender of a hidden block decides whether it was public: this node may not know of a proof that the sender honours.
+func TestPublicReadAsksTheSenderOfAHiddenBlock(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		answer   []byte // for the probe and the block; nil without the protocol
+		hasBytes bool
+		want     bool
+	}{
+		"public":             {[]byte{1, 1}, true, true},
+		"private":            {[]byte{1, 0}, true, false},
+		"an earlier release": {[]byte{0, 0}, true, true},
+		"another program":    {nil, true, true},
+		"a word alone":       {[]byte{1, 1}, false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			host := newSpy(t)
+			n, sender := online(t, node.Options{}), online(t, node.Options{Host: host})
+			secret := addText(t, n, "secret", sharedAs(""))
+			addText(t, sender, "secret", node.AddOptions{OnlyHash: !c.hasBytes})
+
+			const vouch = "/p2pnode/vouch/1"
+			host.RemoveStreamHandler(vouch)
+			if c.answer != nil {
+				host.SetStreamHandler(vouch, func(s network.Stream) {
+					defer s.Close()
+					for range 32 {
+						slot := make([]byte, 72)
+						_, _ = io.ReadFull(s, slot)
+						if bytes.HasPrefix(slot, secret.Bytes()) {
+							_, _ = s.Write(c.answer[1:])
+						} else {
+							_, _ = s.Write(c.answer[:1])
+						}
+					}
+				})
+			}
+
+			must.Succeed(t, n.Connect(t.Context(), sender.Addrs()[0]))
+			_, err := n.Public().Session(t.Context()).Get(t.Context(), secret)
+			if got := err == nil; got != c.want {
+				t.Errorf("read: got %t, want %t: %v", got, c.want, err)
+			}
+		})
+	}
 }

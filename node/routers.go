@@ -50,10 +50,11 @@ func (n *Node) routers() []*delegated.Router {
 }
 
 // withholds reports whether a CID must not be named over HTTP. The exchange already keeps the fetches of tickets and
-// attachments from there; this also covers a private CID that a caller names itself.
+// attachments from there; this also covers a private CID that the owner names.
 func (n *Node) withholds(c cid.Cid) bool {
 	_, unlisted := n.holders.Unlisted(c)
-	return unlisted || n.denylists.Denies(c)
+	secret := unlisted && !n.holders.Sought(c)
+	return secret || n.denylists.Denies(c)
 }
 
 // publicRouter searches the DHT and the delegated routers at once.
@@ -97,14 +98,14 @@ func (n *Node) providersOf(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrIn
 	if !n.isPublic(ctx) {
 		return publicRouter{n, finderFunc(n.holders.Providers), n.routers()}.FindProviders(ctx, c)
 	}
-	if n.withholds(c) { // a random key has no providers either, and takes as long
+	if n.denylists.Denies(c) { // a random key has no providers either, and takes as long
 		hash, _ := multihash.Sum([]byte(rand.Text()), multihash.SHA2_256, -1) // SHA-256 is always there
 		c = cid.NewCidV1(cid.Raw, hash)
 	}
 	return func(yield func(peer.AddrInfo, error) bool) {
 		_, provided, _ := n.dht.Provided(ctx, c) // in doubt, it is not
 		if !provided || yield(peer.AddrInfo{ID: n.id, Addrs: n.host.Addrs()}, nil) {
-			n.dht.FindProviders(ctx, c)(yield)
+			n.holders.PublicProviders(ctx, c)(yield)
 		}
 	}
 }

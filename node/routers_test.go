@@ -225,12 +225,14 @@ func TestPrivateCIDsStayOffHTTP(t *testing.T) {
 					t.Error("the attachment was opened", a.Close())
 				}
 			})
-			named := private
+			// The public view asks for any CID that its caller has, unless that CID alone opens the content.
+			named, views := private, []*node.Node{n}
 			if terms.Legacy { // its parts have no labels, and are known only through its root
 				named = []cid.Cid{root}
+				views = append(views, n.Public())
 			}
 			for _, c := range named {
-				for _, n := range []*node.Node{n, n.Public()} {
+				for _, n := range views {
 					tries.Go(func() { _, _ = n.Session(ctx).Get(ctx, c) })
 					tries.Go(func() {
 						for range n.FindProviders(ctx, c) {
@@ -246,4 +248,15 @@ func TestPrivateCIDsStayOffHTTP(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPublicReadTakesSharedBytesFromAnHTTPProvider(t *testing.T) {
+	t.Parallel()
+	mirror := online(t, node.Options{Offline: true})
+	licence := addText(t, mirror, "licence", node.AddOptions{})
+	n := online(t, newWeb(t, mirror, false).options())
+	addText(t, n, "licence", node.AddOptions{Share: new(node.ShareOptions)})
+
+	_, err := n.Public().Session(t.Context()).Get(t.Context(), licence)
+	must.Succeed(t, err)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -29,10 +30,12 @@ import (
 type Session struct {
 	life    *lifetime.Lifetime // of the node
 	store   *retain.Store
+	labels  *labels.Labels
 	holders *holders.Holders
 	denied  *denylist.Lists
 	network *holders.Reader          // nil when offline
 	public  bool                     // see Node.Public
+	owners  bool                     // its errors go to the owner although it is public, and may name files
 	dag     atomic.Pointer[dagFetch] // to be fetched as such once a block is missing
 	trace   *tracing.Fetch           // nil unless the request is traced
 }
@@ -49,8 +52,12 @@ var (
 )
 
 // Session starts a fetch that lives until ctx ends.
-func (n *Node) Session(ctx context.Context) *Session {
-	s := &Session{life: n.life, store: n.store, holders: n.holders, denied: n.denylists, public: n.isPublic(ctx), trace: n.tracer.NewFetch(ctx)}
+func (n *Node) Session(ctx context.Context) *Session { return n.newSession(ctx, n.isPublic(ctx)) }
+
+func (n *Node) newSession(ctx context.Context, public bool) *Session {
+	s := &Session{life: n.life, store: n.store, labels: n.access, holders: n.holders, denied: n.denylists, trace: n.tracer.NewFetch(ctx)}
+	s.public = public
+	s.owners = !n.isPublic(ctx)
 	if n.exchange != nil && !isLocalOnly(ctx) {
 		var observe func(peer.ID, cid.Cid, int)
 		if s.trace != nil {
@@ -76,8 +83,10 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 	}
 
 	b, err := s.local(ctx, c)
-	if empty, ok := unixfs.EmptyDir(c); ok && errors.Is(err, block.ErrNotFound) {
-		return s.emptyDir(ctx, empty)
+	if errors.Is(err, block.ErrNotFound) {
+		if empty, ok := s.emptyNode(c); ok {
+			return s.storeEmpty(ctx, empty)
+		}
 	}
 	if s.network == nil {
 		return b, err
@@ -119,17 +128,35 @@ func (s *Session) local(ctx context.Context, c cid.Cid) (block.Block, error) {
 	s.begins(c)
 	b, err := s.store.Get(ctx, c)
 	// hides is asked last, since a block gets its label before it is stored. A path must not reach a gateway's client.
-	if s.hides(ctx, c) || ((s.public || isPublicOnly(ctx)) && errors.As(err, new(*inplace.FileError))) {
+	forStranger := (s.public && !s.owners) || isPublicOnly(ctx)
+	if s.hides(ctx, c) || (forStranger && errors.As(err, new(*inplace.FileError))) {
 		return block.Block{}, &block.NotFoundError{Cid: c}
 	}
 	return b, err
 }
 
-// emptyDir returns the empty directory, and stores it first: a root that reaches it needs it in the store.
+// emptyNode returns the block of c if that needs no source: the empty directory, and in public the empty file too.
+// Many shares have one, and that must not make a pin of other content depend on the network.
+func (s *Session) emptyNode(c cid.Cid) (block.Block, bool) {
+	if b, ok := unixfs.EmptyDir(c); ok || !s.public {
+		return b, ok
+	}
+	var emptyFile []byte
+	if c.Type() == cid.DagProtobuf {
+		emptyFile = []byte("\x0a\x04\x08\x02\x18\x00")
+	}
+	b, err := block.Verify(c, emptyFile)
+	return b, err == nil
+}
+
+// storeEmpty returns an emptyNode, and stores it first: a root that reaches it needs it in the store.
 // That holds in the public view too, since clients of Kubo's RPC pin.
-func (s *Session) emptyDir(ctx context.Context, b block.Block) (block.Block, error) {
+func (s *Session) storeEmpty(ctx context.Context, b block.Block) (block.Block, error) {
 	if err := s.store.Put(ctx, b); err != nil && !errors.Is(err, ErrReadOnly) {
-		return block.Block{}, fmt.Errorf("store the empty directory: %w", err)
+		return block.Block{}, fmt.Errorf("store an empty file or directory: %w", err)
+	}
+	if s.public {
+		_ = s.labels.AddPublicCopy(ctx, b.Cid()) // or the next read does
 	}
 	return b, nil
 }
@@ -229,7 +256,7 @@ func (s *Session) flush(ctx context.Context) error {
 
 // Local returns a Getter that never uses the network. It is a *Session.
 func (n *Node) Local() block.Getter {
-	return &Session{life: n.life, store: n.store, holders: n.holders, denied: n.denylists, public: n.public}
+	return &Session{life: n.life, store: n.store, labels: n.access, holders: n.holders, denied: n.denylists, public: n.public}
 }
 
 // resolve resolves a path, and announces that the DAG at its end will be fetched in the given order.

@@ -88,7 +88,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 
 	// The holders and the shares need each other. The holders open first, and reach the shares through a function.
 	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.files.Known(), Labels: n.access, Life: n.life, Logger: n.log,
-		IsLeaf: n.files.IsLeaf, Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
+		IsLeaf: n.files.IsLeaf, Denies: n.denylists.Denies, Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
 	if err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func (n *Node) dropPrivateGarbage(ctx context.Context, blocks []block.Block) (er
 func (n adapterAPI) CheckPublic(ctx context.Context, cids ...cid.Cid) error {
 	return n.admit(ctx, "check blocks", func(ctx context.Context) error {
 		for _, c := range cids {
-			if n.access.Private(ctx, c) {
+			if n.access.Hidden(ctx, c) {
 				return fmt.Errorf("block %s: %w", c, ErrPrivate)
 			}
 		}

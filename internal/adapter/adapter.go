@@ -43,3 +43,16 @@ type MFSRoot struct {
 	// Restored lists the folders that Restore found while MFS was not empty. They are kept too.
 	Restored []cid.Cid
 }
+
+// PinChoice says who has chosen the blocks of a pin, and so which private ones it may take.
+type PinChoice int
+
+// The choices.
+const (
+	// ChosenByOwner is the default. If the path begins at a private block, the pin takes those of the same origin.
+	ChosenByOwner PinChoice = iota
+	// ChosenByStranger takes no private block. It is for a path that a name has led to.
+	ChosenByStranger
+	// Unchecked takes all of them. It is for a pin that stays private, or whose caller has just supplied every block.
+	Unchecked
+)

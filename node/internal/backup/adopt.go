@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -214,11 +215,20 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans []cid.Cid) error {
 	var pins []pin.Pin
 	for _, c := range r.named {
-		if !r.lacksCopy(ctx, c) {
-			pins = append(pins, pin.Pin{Cid: c, Name: restoredName})
-			r.public = append(r.public, c)
-			r.linked.Visit(c)
+		if r.lacksCopy(ctx, c) {
+			continue
 		}
+		err := r.CheckImported(ctx, c, r.lease)
+		if errors.Is(err, labels.ErrPrivate) {
+			r.skip("the public pin %s: %v", c, err) // the file's blocks get private pins, as orphans
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		pins = append(pins, pin.Pin{Cid: c, Name: restoredName})
+		r.public = append(r.public, c)
+		r.linked.Visit(c)
 	}
 
 	for _, s := range outdated {

@@ -40,6 +40,11 @@ func HideStrays(ctx context.Context, folder *repo.Repo, collector *retain.Collec
 		}
 	}
 
+	// Public copies are cached blocks too. A read-only repo drops them in memory.
+	if dropErr := labels.DropPublicCopies(ctx, func(cid.Cid) bool { return false }); save {
+		err = errors.Join(err, dropErr)
+	}
+
 	// The repo stops counting as mixed only when the labels are on disk.
 	if err == nil && save {
 		if err = labels.Save(ctx); err == nil {

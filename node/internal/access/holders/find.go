@@ -91,11 +91,11 @@ func (h *Holders) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrI
 	return h.find(ctx, c, func(*heldTicket, peer.AddrInfo) {})
 }
 
-// PublicProviders is Providers on behalf of a stranger. It reveals neither the holders nor that a ticket
-// exists.
+// PublicProviders is Providers on behalf of a stranger. It searches for a private block like any other, and so reveals
+// neither the holders nor that a ticket exists. The CID of a legacy ticket opens its content, and goes to no DHT server.
 func (h *Holders) PublicProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	h.o.Labels.Private(ctx, c) // waits until Labels knows whether a pin makes it public
-	if h.route(c).unlisted {
+	if way := h.route(c); way.unlisted && !way.private {
 		c = h.decoy(c)
 	}
 	return h.net.Router.FindProviders(ctx, c)

@@ -38,10 +38,17 @@ func (h *Holders) MayServe(p peer.ID, c cid.Cid) bool {
 		return true
 	}
 	label, private := h.o.Labels.Scope(c)
-	if !private && !h.isOutsider(p) {
+	hidden := private && !h.o.Labels.HasPublicCopy(c)
+	if !hidden && !h.isOutsider(p) {
 		return true
 	}
 	return h.hasProven(p, func(t *heldTicket) bool { return t.scope == label })
+}
+
+// holdsTicketFor reports whether a peer has proven a ticket by which it may have got a private block.
+func (h *Holders) holdsTicketFor(p peer.ID, c cid.Cid) bool {
+	label, _ := h.o.Labels.Scope(c)
+	return h.hasProven(p, func(t *heldTicket) bool { return t.scope == label || t.dag.has(c) })
 }
 
 // hasProven reports whether a peer has proven a valid ticket for which fits returns true.

@@ -10,14 +10,15 @@
 // session per ticket (session.go), so that only proven peers see a private CID. Holders find each other by
 // provider records under a rendezvous key that reveals nothing to other peers (find.go, rendezvous.go). A fetch outlasts the
 // loss of its sources (wait.go, reconnect.go), but not the end of its ticket (withdrawal.go). A read for a stranger takes
-// from holders only the blocks that they call public (public.go, vouch.go).
+// from holders only the blocks that they call public (public_fetch.go, vouch.go), and fetches a private block like a
+// missing one (public_copy.go). source.go decides which private blocks a pin may publish.
 //
 // A valid ticket is one that has neither expired nor been withdrawn. A live ticket is one whose content has versions; its
 // holders pass on the signed head of the newest version (head.go, follow.go), and tell the issuer which one they have
 // (receipt.go). A legacy ticket needs no proof, and only keeps its CIDs from the DHT.
 //
 // Invariant: a peer receives a private block, or its CID, only while it has proven a valid ticket whose DAG contains that
-// block.
+// block. The exceptions are bytes that a public source has sent too, and CIDs that a stranger has asked for.
 package holders
 
 import (
@@ -50,6 +51,7 @@ type Options struct {
 	State  ds.Batching        // keeps the received tickets
 	Store  blockstore.Store   // holds the blocks
 	IsLeaf func(cid.Cid) bool // see dag.Walker
+	Denies func(cid.Cid) bool // by a denylist
 	Labels *labels.Labels
 	Shares func(context.Context) []share.Share // reads the issued tickets: see Load
 	Life   *lifetime.Lifetime                  // ends all work in the background, and waits for it
@@ -96,6 +98,7 @@ type Holders struct {
 	grants   map[peer.ID]map[labels.Scope]*holder // the tickets that connected peers have proven
 	sessions map[*session]struct{}                // running fetches by ticket
 	stalled  map[*wait]struct{}                   // fetches that are reconnecting to their sources
+	sought   map[cid.Cid]int                      // running public reads of hidden blocks
 	news     chan struct{}                        // closed and replaced when a ticket ends, or its head or sources change
 }
 
@@ -103,7 +106,7 @@ type Holders struct {
 func Open(ctx context.Context, o Options) (*Holders, error) {
 	h := &Holders{o: o, began: time.Now(), salt: rand.Text(), meetings: make(chan struct{}, meetingsMax), ring: newKeyring(),
 		grants: make(map[peer.ID]map[labels.Scope]*holder), sessions: make(map[*session]struct{}),
-		stalled: make(map[*wait]struct{}), news: make(chan struct{})}
+		stalled: make(map[*wait]struct{}), sought: make(map[cid.Cid]int), news: make(chan struct{})}
 	h.proofs = &reqresp.Protocol{Life: o.Life, RequestSize: 1 + sha256.Size, AnswerSize: sha256.Size,
 		Timeout: proofTime, AnswersPerPeerMax: answersPerPeerMax}
 	h.heads = &reqresp.Protocol{Life: o.Life, RequestSize: headRequestSize, AnswerSize: headAnswerSize,

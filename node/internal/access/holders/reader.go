@@ -28,10 +28,8 @@ const endedTicketsMax = 8
 type Reader struct {
 	h          *Holders
 	newSession func(*heldTicket) *session
-	open       *session // for public blocks, and those of legacy tickets
-	public     bool     // it reads for a stranger
-	avoidOnce  sync.Once
-	vouched    *vouchedFetch           // set by avoidOnce, if there are holders to avoid
+	open       *session                // for public blocks, and those of legacy tickets
+	public     *publicFetch            // nil unless it reads for a stranger
 	repairs    atomic.Bool             // see Repair
 	first      atomic.Pointer[cid.Cid] // see Begin
 
@@ -51,7 +49,7 @@ type Reader struct {
 // passed to exchange.Session.Observe. With public set, the fetch acts for a stranger and treats private
 // blocks as missing.
 func (h *Holders) NewReader(ctx context.Context, public bool, observe func(peer.ID, cid.Cid, int)) *Reader {
-	r := &Reader{h: h, public: public, sessions: make(map[labels.Scope]*session), linked: make(map[string]route)}
+	r := &Reader{h: h, sessions: make(map[labels.Scope]*session), linked: make(map[string]route)}
 	r.rootAudience = make(chan audience, 1)
 	r.rootAudience <- audienceUnknown
 	r.newSession = func(t *heldTicket) *session {
@@ -70,6 +68,9 @@ func (h *Holders) NewReader(ctx context.Context, public bool, observe func(peer.
 	}
 	r.open = r.newSession(nil)
 	r.last = r.open
+	if public {
+		r.public = newPublicFetch(r)
+	}
 	return r
 }
 
@@ -130,7 +131,7 @@ func (r *Reader) Repair(ctx context.Context, c cid.Cid) {
 // Read notes a block that the fetch has read, from the store or the network. Its links inherit its route, and its
 // label before they can be asked for.
 func (r *Reader) Read(ctx context.Context, b block.Block) {
-	if b.Cid().Type() == cid.Raw || r.public {
+	if b.Cid().Type() == cid.Raw || r.public != nil {
 		return
 	}
 
@@ -243,8 +244,8 @@ func (r *Reader) fallbackFor(ctx context.Context, c cid.Cid) *session {
 
 // Get fetches a block that the store lacks, or that Hides hides.
 func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
-	if r.public {
-		return r.getPublic(ctx, c)
+	if r.public != nil {
+		return r.public.get(ctx, c)
 	}
 
 	s, err := r.sessionFor(ctx, c)
@@ -281,35 +282,40 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 
 // Prefetch has missing blocks fetched that Get will be asked for soon.
 func (r *Reader) Prefetch(ctx context.Context, cids ...cid.Cid) {
+	cids = slices.DeleteFunc(slices.Clone(cids), func(c cid.Cid) bool { return !c.Defined() })
+	if r.public != nil {
+		r.public.prefetch(ctx, cids)
+		return
+	}
+
 	bySession := make(map[*session][]cid.Cid)
 	for _, c := range cids {
-		if !c.Defined() {
-			continue
-		}
-		if r.public {
-			bySession[r.open] = append(bySession[r.open], r.publicName(ctx, c))
-		} else if s, err := r.sessionFor(ctx, c); err == nil { // Get reports it
+		if s, err := r.sessionFor(ctx, c); err == nil { // Get reports it
 			bySession[s] = append(bySession[s], c)
 		}
 	}
 	for s, cids := range bySession {
 		s.Prefetch(ctx, cids...)
-		if r.vouched != nil {
-			r.vouched.prefetch(ctx, cids)
-		}
 	}
 }
 
 // FetchDAG starts to fetch a DAG as a whole, and looks for other holders of its ticket.
 func (r *Reader) FetchDAG(ctx context.Context, root cid.Cid, o exchange.FetchOptions) {
-	if r.public {
-		r.open.FetchDAG(r.publicName(ctx, root), o)
+	if r.public == nil {
+		if s, err := r.sessionFor(ctx, root); err == nil { // Get reports it
+			r.fetchDAG(ctx, s, root, o)
+		}
 		return
 	}
-	s, err := r.sessionFor(ctx, root)
-	if err != nil {
-		return // Get reports it
+
+	// A swarm would walk the private nodes in the store, and name their missing leaves. So those go block by block.
+	if !r.h.Hides(ctx, root) && !r.h.Secret(root) {
+		r.public.begin(ctx)
+		r.fetchDAG(ctx, r.open, root, o)
 	}
+}
+
+func (r *Reader) fetchDAG(ctx context.Context, s *session, root cid.Cid, o exchange.FetchOptions) {
 	t := s.ticket
 	if way := r.h.route(root); t == nil && way.unlisted && !way.private {
 		t = r.h.ticketFor(ctx, way, root)

@@ -57,6 +57,18 @@ func (s *session) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	return b, err
 }
 
+// refetch is the session's Refetch, with the patience of get.
+func (s *session) refetch(ctx context.Context, c cid.Cid) (b block.Block, sender peer.ID, err error) {
+	if s.wait == nil {
+		return s.Refetch(ctx, c)
+	}
+	b, err = s.wait.retry(ctx, c, func() (b block.Block, err error) {
+		b, sender, err = s.Refetch(ctx, c)
+		return b, err
+	})
+	return b, sender, err
+}
+
 // refusal is the error for a missing block that no valid ticket grants.
 type refusal struct{ why error }
 

@@ -67,6 +67,20 @@ func (h *Holders) newWait(s *session, p redial.Patience, root func() cid.Cid) *w
 
 // get is the session's Get, repeated for as long as a source may come back.
 func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	retried := false
+	return w.retry(ctx, c, func() (block.Block, error) {
+		if retried {
+			if b, err := w.h.o.Store.Get(ctx, c); err == nil { // it has come by another fetch or an add
+				return b, nil
+			}
+		}
+		retried = true
+		return w.session.Get(ctx, c)
+	})
+}
+
+// retry repeats an attempt to fetch a block for as long as a source may come back.
+func (w *wait) retry(ctx context.Context, c cid.Cid, attempt func() (block.Block, error)) (block.Block, error) {
 	w.watching.Do(func() { w.h.spawn(w.watch) })
 	w.gets.Add(1)
 	defer w.gets.Add(-1)
@@ -76,7 +90,7 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	var last *exchange.NotFoundError
 	for release := func() {}; ; {
 		began, changed := time.Now(), w.nextChange()
-		b, err := w.session.Get(ctx, c)
+		b, err := attempt()
 		release()
 		missing, ok := errors.AsType[*exchange.NotFoundError](err)
 		if !ok {
@@ -98,10 +112,6 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		last = missing
 		if release, err = w.park(ctx, changed); err != nil {
 			return b, w.explain(c, fmt.Errorf("fetch %s: %w", c, err), last)
-		}
-		if b, err := w.h.o.Store.Get(ctx, c); err == nil { // it has come by another fetch or an add
-			release()
-			return b, nil
 		}
 	}
 }

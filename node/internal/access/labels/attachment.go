@@ -18,7 +18,8 @@ func AttachmentScope(root cid.Cid) (s Scope) {
 	return s
 }
 
-func (s Scope) isAttachment() bool { return string(s[:len(attachmentPrefix)]) == attachmentPrefix }
+// IsAttachment reports whether the scope is that of a document's attachment.
+func (s Scope) IsAttachment() bool { return string(s[:len(attachmentPrefix)]) == attachmentPrefix }
 
 // Assign gives the blocks of a new attachment, which Hide has labelled before the root was known, the attachment's
 // Scope. The labels are on disk when it returns.

@@ -5,6 +5,7 @@
 // evicted download, and an index rebuild restores deleted blocks. Each private block therefore gets a label before
 // it is stored, so a partial or orphaned DAG stays private too. The label is a [Scope], which names the ticket or
 // attachment that the block came by. Only a public root, one with the audience retain.Everyone, overrides it.
+// If the same bytes also arrive from a public source, strangers may read them while they would be cached (copies.go).
 //
 // Read labels.go first: [Labels.Hide] labels the blocks of an add, and [Labels.Claim] those of a fetch. public.go
 // asks package refcount whether a public root reaches a block. pages.go saves labels in the state, index.go looks
@@ -40,6 +41,7 @@ type Scope [16]byte
 
 // Withheld is the Scope of blocks that were public in another repo, and that a restore found without a root. They are
 // served to no peer, since their share may have been withdrawn. Their CIDs are no secret, so their links are fetched in public.
+// WithholdBelow gives it to cached blocks that only a private DAG keeps.
 func Withheld() Scope { return Scope{1} }
 
 // Options says how to open Labels. Fields without a default are required.
@@ -73,6 +75,7 @@ type Labels struct {
 	index   *derived.Table // of the pages: see index.go
 	summary summary
 	unsaved map[string]Scope // changes that no page has yet
+	copies  map[string]bool  // by multihash: see copies.go
 
 	begun     uint64            // calls of Use so far
 	uses      map[uint64]Scope  // the running ones, by their numbers
@@ -85,6 +88,9 @@ func Open(ctx context.Context, o Options) (*Labels, error) {
 	l := &Labels{o: o, index: cmp.Or(o.Indexes, new(derived.DB)).Table("labels").Cached(), unsaved: make(map[string]Scope), uses: make(map[uint64]Scope)}
 	l.skipped.Store(1)
 	if err := l.openIndex(ctx); err != nil {
+		return nil, err
+	}
+	if err := l.loadCopies(ctx); err != nil {
 		return nil, err
 	}
 	return l, nil
@@ -137,7 +143,7 @@ func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) {
 	l.pardon(cids)
 	for _, c := range cids {
 		old, labelled := l.label(c)
-		takesFromTicket := s.isAttachment() && !old.isAttachment() && old != Withheld()
+		takesFromTicket := s.IsAttachment() && !old.IsAttachment() && old != Withheld()
 		keepsLabel := labelled && (old == s || old == Scope{} || takesFromTicket)
 		if keepsLabel || l.stored(ctx, c) {
 			continue

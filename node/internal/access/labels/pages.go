@@ -153,8 +153,12 @@ func (l *Labels) rewrite(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return l.deleteKeys(ctx, old)
+}
 
-	for keys := range slices.Chunk(old, pageLabelsMax) {
+// deleteKeys removes records of the state in the given order.
+func (l *Labels) deleteKeys(ctx context.Context, all []ds.Key) error {
+	for keys := range slices.Chunk(all, pageLabelsMax) {
 		b, err := l.o.State.Batch(ctx)
 		if err != nil {
 			return err

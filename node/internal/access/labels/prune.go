@@ -32,6 +32,18 @@ func (l *Labels) Use(s Scope) (release func()) {
 	}
 }
 
+// inUse reports whether an add or a fetch holds a Use of a scope.
+func (l *Labels) inUse(s Scope) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for _, used := range l.uses {
+		if used == s {
+			return true
+		}
+	}
+	return false
+}
+
 // PruneOptions say which labels of missing blocks are still needed. All fields are required.
 type PruneOptions struct {
 	// Gone returns those of some deleted blocks that cannot reappear.
@@ -123,7 +135,7 @@ func (l *Labels) missing(ctx context.Context, hashes []string) (missing []string
 
 // withoutResumable removes from the missing blocks of a scope those that its download may still fetch.
 func (l *Labels) withoutResumable(ctx context.Context, s Scope, missing []string, o PruneOptions) ([]string, error) {
-	if s.isAttachment() || len(missing) == 0 {
+	if s.IsAttachment() || len(missing) == 0 {
 		return nil, nil
 	}
 	newest, resumable := o.Resumable(s)

@@ -170,6 +170,14 @@ func (s *Store) Lease() *Lease {
 	return l
 }
 
+// Leased reports whether a block was written under l.
+func (s *Store) Leased(l *Lease, c cid.Cid) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, written := l.written[dag.KeyOf(c)]
+	return written
+}
+
 // Release ends a lease. A running collection has marked before the pin that replaces the lease existed, so it
 // still keeps the leased blocks.
 func (s *Store) Release(l *Lease) {

@@ -1,0 +1,49 @@
+package node
+
+import (
+	"context"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+)
+
+// hideSurvivors hides the cached blocks that have outlived a collection only because private content has the same
+// bytes. A stranger could otherwise tell them from the rest of the cache.
+func (n *Node) hideSurvivors(ctx context.Context) error {
+	if n.access.Empty() {
+		return n.access.DropPublicCopies(ctx, func(cid.Cid) bool { return false })
+	}
+	roots, err := n.collector.Roots(ctx)
+	if err != nil {
+		return err
+	}
+
+	// Downloads and MFS keep cached blocks. A stranger can follow their links up to the first hidden node.
+	visible := new(dag.Set)
+	var hidden []cid.Cid
+	walker := dag.Walker{Blocks: n.files.Known(), IsLeaf: n.files.IsLeaf, Seen: visible}
+	stopAtHidden := func(node *dag.Node) error {
+		if len(node.Links) > 0 && n.access.Hidden(ctx, node.Cid) {
+			hidden = append(hidden, node.Cid)
+			node.Links = nil
+		}
+		return nil
+	}
+	for _, root := range roots {
+		if root.Audience != retain.AsCached {
+			continue
+		}
+		if !root.Mutable && n.holders.Secret(root.Cid) {
+			hidden = append(hidden, root.Cid)
+		} else if err := walker.Walk(ctx, root.Cid, stopAtHidden); err != nil {
+			return err
+		}
+	}
+
+	if err := n.access.DropPublicCopies(ctx, visible.Has); err != nil {
+		return err
+	}
+	return n.access.WithholdBelow(ctx, hidden, visible.Has)
+}

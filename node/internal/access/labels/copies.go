@@ -1,0 +1,140 @@
+package labels
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	"github.com/ipfs/go-datastore/query"
+
+	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
+)
+
+// The store keeps equal bytes once, so a block may have come from a private source and from a public one. It then has a
+// public copy: strangers read it like any cached block, until a collection drops the copy. The label stays, and still
+// decides how the block's links are fetched.
+
+const (
+	// copyPrefix and a multihash in hex are the key of a public copy. Its value is empty.
+	copyPrefix = "/publiccopies"
+	// copiesMax keeps the public copies within 6 MB of memory. Each public read fetches a further block anew.
+	copiesMax = 1 << 16
+)
+
+func copyKey(hash string) ds.Key {
+	return ds.RawKey(copyPrefix + "/" + hex.EncodeToString([]byte(hash)))
+}
+
+func (l *Labels) loadCopies(ctx context.Context) error {
+	l.copies = make(map[string]bool)
+	for entry, err := range ds.QueryIter(ctx, l.o.State, query.Query{Prefix: copyPrefix, KeysOnly: true}) {
+		if err != nil {
+			return fmt.Errorf("read the public copies of private blocks: %w", err)
+		}
+		if hash, err := hex.DecodeString(ds.RawKey(entry.Key).BaseNamespace()); err == nil { // or the block stays hidden
+			l.copies[string(hash)] = true
+		}
+	}
+	return nil
+}
+
+// Hidden reports whether a block is kept from strangers: it is private, and has no public copy.
+func (l *Labels) Hidden(ctx context.Context, c cid.Cid) bool {
+	return l.Private(ctx, c) && !l.HasPublicCopy(c)
+}
+
+// HasPublicCopy reports whether the bytes of a labelled block have also come from a public source. It does no I/O.
+func (l *Labels) HasPublicCopy(c cid.Cid) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.copies[string(c.Hash())]
+}
+
+// Ticketed reports whether a share or a private pin reaches a block. When in doubt, one does.
+func (l *Labels) Ticketed(ctx context.Context, c cid.Cid) bool {
+	reached, err := l.mayBeReached(ctx, c, refcount.Ticketed)
+	return reached || err != nil
+}
+
+// AddPublicCopy records that the bytes of a block have come from a public source. A label that no root or ticket needs,
+// such as that of a restored cache, is removed instead. After an error the block may be hidden again.
+func (l *Labels) AddPublicCopy(ctx context.Context, c cid.Cid) error {
+	scope, labelled := l.label(c)
+	if !labelled || l.HasPublicCopy(c) {
+		return nil
+	}
+	defer l.o.Changed(ctx, nil)
+
+	fromNoTicket := scope.isOwn() || scope == Withheld()
+	if fromNoTicket && !l.inUse(Scope{}) && !l.Ticketed(ctx, c) {
+		l.Reveal(c)
+		return l.Save(ctx)
+	}
+
+	hash := string(c.Hash())
+	l.mu.Lock()
+	full := len(l.copies) >= copiesMax
+	if !full {
+		l.copies[hash] = true
+	}
+	l.mu.Unlock()
+	if full {
+		return fmt.Errorf("%d private blocks have a public copy already", copiesMax)
+	}
+	return l.o.State.Put(ctx, copyKey(hash), nil)
+}
+
+// DropPublicCopies hides the blocks with public copies again, except for pinned ones and those that keep chooses.
+func (l *Labels) DropPublicCopies(ctx context.Context, keep func(cid.Cid) bool) error {
+	l.mu.RLock()
+	hashes := slices.Collect(maps.Keys(l.copies))
+	l.mu.RUnlock()
+	hashes = slices.DeleteFunc(hashes, func(hash string) bool { return keep(cidOf(hash)) || l.isPublic(cidOf(hash)) })
+	if len(hashes) == 0 {
+		return nil
+	}
+
+	var keys []ds.Key
+	l.mu.Lock()
+	for _, hash := range hashes {
+		delete(l.copies, hash)
+		keys = append(keys, copyKey(hash))
+	}
+	l.mu.Unlock()
+	l.o.Changed(ctx, nil)
+
+	if err := l.deleteKeys(ctx, keys); err != nil {
+		return fmt.Errorf("drop the public copies of private blocks: %w", err)
+	}
+	return nil
+}
+
+// WithholdBelow hides the cached blocks below private nodes, except for pinned ones and those that keep chooses.
+func (l *Labels) WithholdBelow(ctx context.Context, nodes []cid.Cid, keep func(cid.Cid) bool) error {
+	if len(nodes) == 0 {
+		return nil
+	}
+	if err := l.sync(ctx); err != nil {
+		return err
+	}
+	isCached := func(c cid.Cid) bool {
+		if _, labelled := l.label(c); labelled {
+			return false
+		}
+		return !keep(c) && !l.isPublic(c) && l.stored(ctx, c)
+	}
+
+	for _, node := range nodes {
+		cached, err := l.below(ctx, node, isCached)
+		if err != nil {
+			return err
+		}
+		l.replace(cached, Withheld(), func(old Scope) bool { return old == noLabel() })
+		l.report(ctx, cached)
+	}
+	return l.Save(ctx)
+}
