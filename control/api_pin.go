@@ -70,7 +70,7 @@ func (s *server) pin(ctx context.Context, r *request, ref unixfs.Path) (any, err
 
 // pinner keeps the owner of a name from publishing a share of this node by pointing at it.
 func (s *server) pinner(r *request) *node.Node {
-	if r.resolved {
+	if r.text(paramResolved) == "true" {
 		return adapter.Of(s.node).Pinning(adapter.ChosenByStranger)
 	}
 	return s.node

@@ -25,9 +25,8 @@ import (
 // params reads the query of a request. The first malformed parameter is kept in err, so that a route can read all of
 // them and check for an error once.
 type params struct {
-	query    url.Values
-	resolved bool // the parameter ref was a name: see resolveRef
-	err      error
+	query url.Values
+	err   error
 }
 
 // typeForm is how a browser, and curl, send parameters in a body.

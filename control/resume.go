@@ -240,6 +240,7 @@ func (t *transfer) settleRef(ctx context.Context) error {
 	r, err := get[Resolved](ctx, t.c, "name/resolve", url.Values{"name": {ref}, "timeout": {t.query.Get("timeout")}})
 	if err == nil {
 		t.query.Set("ref", r.Path)
+		t.query.Set(paramResolved, "true")
 	}
 	return err
 }
