@@ -42,6 +42,14 @@ type Options struct {
 	// LAN-only names: those without a dot, or in .local, .internal and .home.arpa.
 	LocalNetwork bool
 
+	// Owners lists the IDs of the users whose requests may be [FromOwner]. Without [ProvesOwner], a list matches no
+	// client. Default: the user of this process and, if that is a service account, also root and the login accounts.
+	Owners []int
+
+	// PublicOnly makes no request [FromOwner]. Set it behind a proxy that runs as an owner, and without [ProvesOwner]
+	// behind any proxy on this machine.
+	PublicOnly bool
+
 	// LocalhostInPlace makes localhost serve files without a redirect. Only web pages, which need their own origin,
 	// are redirected to {cid}.ipfs.localhost. Default: every path is, as under Hosts.
 	LocalhostInPlace bool

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/ipfs/go-cid"
@@ -17,15 +18,31 @@ import (
 
 // loopbackRequest is a request as a loopback listener gets it from this machine.
 func loopbackRequest(target, host string, headers ...string) *http.Request {
-	ctx := context.WithValue(context.Background(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	ctx := context.WithValue(context.Background(), http.LocalAddrContextKey, loopbackConn().RemoteAddr())
 	r := httptest.NewRequestWithContext(ctx, http.MethodGet, target, nil)
-	r.RemoteAddr, r.Host = "127.0.0.1:4000", host
+	r.RemoteAddr, r.Host = loopbackConn().LocalAddr().String(), host
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Add(name, value)
 	}
 	return r
 }
+
+// loopbackConn returns the client's end of a connection that stays open, so that the gateway finds its user.
+var loopbackConn = sync.OnceValue(func() net.Conn {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		panic(err)
+	}
+	c, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		panic(err)
+	}
+	return struct {
+		net.Conn
+		kept net.Listener // from the garbage collector, which would close it
+	}{c, l}
+})
 
 func respond(h http.Handler, r *http.Request) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()

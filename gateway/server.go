@@ -25,7 +25,7 @@ func Server(h http.Handler) *http.Server {
 		ReadTimeout:       30 * time.Second, // nothing that is served has a request body
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    64 << 10,
-		ConnContext:       withConn,
+		ConnContext:       withProof,
 	}
 }
 

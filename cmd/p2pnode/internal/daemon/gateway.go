@@ -51,15 +51,22 @@ func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, erro
 
 // openGateway opens the gateway that the configuration describes.
 func (d *Daemon) openGateway() error {
+	owners, err := d.config.GatewayOwnerIDs()
+	if err != nil {
+		return err
+	}
 	l, err := d.listenGateway()
 	if err != nil {
 		return err
 	}
+	d.warnOfUnprovenOwner(l)
+
 	domains := d.config.GatewaySubdomains
 	f, err := newGateway(d.node, l, d.withPolicy(gateway.Options{
 		Hosts:     domains,
 		PathHosts: d.config.GatewayHosts,
 		Sites:     d.config.GatewaySites,
+		Owners:    owners,
 		Logger:    d.log,
 		// An operator who has set domains expects the redirects that the specification of subdomain gateways asks for,
 		// on localhost as well.
@@ -88,8 +95,16 @@ func (d *Daemon) openGateway() error {
 	return nil
 }
 
+// warnOfUnprovenOwner tells the operator if a gateway on l takes every local client for its owner.
+func (d *Daemon) warnOfUnprovenOwner(l net.Listener) {
+	if !gateway.ProvesOwner && len(d.config.GatewayOwners) == 0 && l.Addr().(*net.TCPAddr).IP.IsLoopback() {
+		d.log.Warn("on this system the gateway serves private content to every local user; behind a proxy or on a shared machine, set gateway_owners to none")
+	}
+}
+
 // withPolicy adds the settings that limit the gateway's content and its concurrency.
 func (d *Daemon) withPolicy(o gateway.Options) gateway.Options {
+	o.PublicOnly = d.config.GatewayPublicOnly()
 	o.Trustless = d.config.GatewayTrustless
 	o.ConcurrencyMax = d.gatewayConcurrency()
 	switch d.config.GatewayMode {

@@ -69,6 +69,7 @@ type Config struct {
 	GatewayRouting    bool
 	API               string
 
+	GatewayOwners      []string
 	GatewayTrustless   bool
 	GatewayConcurrency string
 
@@ -141,6 +142,7 @@ func (c *Config) Settings() []Setting {
 		{"gateway_subdomains", &c.GatewaySubdomains, []string(nil), "domains with wildcard DNS for a subdomain gateway, which gives each site its own origin: CID.ipfs.example.org", checkGatewayDomain},
 		{"gateway_sites", &c.GatewaySites, []string(nil), "domains whose DNSLink the gateway serves as a website; * for all", checkGatewayHost},
 		{"gateway_mode", &c.GatewayMode, GatewayFetch, "what the gateway serves: fetch for any content, no-fetch for blocks in the repo, pinned for pins and public shares", checkGatewayMode},
+		{"gateway_owners", &c.GatewayOwners, []string(nil), "users of this machine who get private content from the gateway; none serves only public content; if empty, the daemon's user and, if that is a service account, root and the login accounts", checkUser},
 		{"gateway_trustless", &c.GatewayTrustless, false, "serve only responses that clients can verify: blocks, CARs and IPNS records, but no files or sites", nil},
 		{"gateway_concurrency", &c.GatewayConcurrency, "", "number of requests that the gateway runs at once, beyond which clients get 429; if empty, 128", checkCount},
 		{"gateway_routing", &c.GatewayRouting, false, "serve delegated routing (/routing/v1) on the gateway's port", nil},
