@@ -85,51 +85,68 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 		return nil, fmt.Errorf("make gateway: %w", err)
 	}
 
-	c := gateway.Config{
-		DeserializedResponses: !o.Trustless,
-		DeprecatedXIpfsPath:   true,
-		DisableHTMLErrors:     true, // fail writes them
-		NoDNSLink:             len(o.Sites) == 0,
-		PublicGateways:        hosts.gateways(!o.Trustless),
-		MaxRequestDuration:    o.RequestDurationMax,
-		MetricsRegistry:       o.Metrics,
-	}
-	paths := gateway.NewHandler(c, b) // registers the metrics that quick shares
+	// boxo's own setting for single hosts misses a Host with a port, so each mode has its handlers. They register the
+	// metrics that quick shares.
+	full, trustless := newRoutes(b, hosts, o, true), newRoutes(b, hosts, o, false)
 	q, err := newQuick(screened, o.Metrics)
 	if err != nil {
 		return nil, fmt.Errorf("make gateway: register metrics: %w", err)
 	}
 
 	return gateway.NewHeaders(nil).WithDeprecatedXIpfsPath().ApplyCors().Wrap(&handler{
-		options: o,
-		hosts:   hosts,
-		quick:   q,
-		pages:   pages,
-		backend: b,
-		local:   screened,
-		paths:   paths,
-		names:   gateway.NewHostnameHandler(c, b, paths),
-		rooted:  gateway.NewHostnameHandler(c, b, belowRoot(paths)),
-		slots:   make(chan struct{}, o.ConcurrencyMax),
-		paused:  make(chan struct{}, pausedMax),
+		options:   o,
+		hosts:     hosts,
+		quick:     q,
+		pages:     pages,
+		backend:   b,
+		local:     screened,
+		full:      full,
+		trustless: trustless,
+		slots:     make(chan struct{}, o.ConcurrencyMax),
+		paused:    make(chan struct{}, pausedMax),
 	}), nil
+}
+
+// routes are boxo's handlers for the kinds of origins.
+type routes struct {
+	paths  http.Handler // ignores the Host
+	names  http.Handler // looks at the Host first
+	rooted http.Handler // the same for sites and subdomains, which serve one root
+}
+
+// newRoutes returns handlers that serve verifiable responses, and if deserialized is true, all others too.
+func newRoutes(b *backend, hosts *hosts, o Options, deserialized bool) routes {
+	c := gateway.Config{
+		DeserializedResponses: deserialized,
+		DeprecatedXIpfsPath:   true,
+		DisableHTMLErrors:     true, // fail writes them
+		NoDNSLink:             len(o.Sites) == 0,
+		PublicGateways:        hosts.gateways(deserialized),
+		MaxRequestDuration:    o.RequestDurationMax,
+		MetricsRegistry:       o.Metrics,
+	}
+	paths := gateway.NewHandler(c, b)
+	return routes{
+		paths:  paths,
+		names:  gateway.NewHostnameHandler(c, b, paths),
+		rooted: gateway.NewHostnameHandler(c, b, belowRoot(paths)),
+	}
 }
 
 // handler admits requests and enforces their limits. It is not behind an http.ServeMux, whose cleaning of paths would
 // change those of content.
 type handler struct {
-	options Options
-	hosts   *hosts
-	quick   *quick
-	pages   *pages
-	backend *backend
-	local   block.Getter
-	paths   http.Handler // boxo's handler for paths, which ignores the Host
-	names   http.Handler // boxo's handler that looks at the Host first
-	rooted  http.Handler // the same for sites and subdomains, which serve one root
-	slots   chan struct{}
-	paused  chan struct{}
-	listed  atomic.Int64 // bytes of directory blocks of the listings in progress
+	options   Options
+	hosts     *hosts
+	quick     *quick
+	pages     *pages
+	backend   *backend
+	local     block.Getter
+	full      routes
+	trustless routes
+	slots     chan struct{}
+	paused    chan struct{}
+	listed    atomic.Int64 // bytes of directory blocks of the listings in progress
 }
 
 // ServeHTTP first answers or refuses the requests that need no content, so that these take no slot. Any other request
@@ -145,6 +162,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.fail(w, r, trouble{status: http.StatusForbidden, message: "this gateway does not serve the requested host", host: askedHost(r)})
 		return
 	}
+	from.trustless = h.options.Trustless || h.hosts.isTrustless(askedHost(r))
 
 	// The routing API has methods and paths of its own, so it comes before their checks.
 	if h.options.Routing != nil && from.shared && strings.HasPrefix(r.URL.Path, "/routing/v1/") {
@@ -195,20 +213,25 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer c.leave()
-	if h.options.Trustless || !h.quick.serve(c, r, from) {
+	if from.trustless || !h.quick.serve(c, r, from) {
 		h.serve(c, r, from)
 	}
 }
 
 // boxo returns boxo's handler for requests to an origin.
 func (h *handler) boxo(from origin) http.Handler {
+	mode := h.full
+	if from.trustless {
+		mode = h.trustless
+	}
+
 	switch {
 	case from.inPlace:
-		return h.paths
+		return mode.paths
 	case from.shared:
-		return h.names
+		return mode.names
 	}
-	return h.rooted
+	return mode.rooted
 }
 
 // serve answers an admitted request within its limits. boxo writes to a response, which passes content on to the client
@@ -244,7 +267,7 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	case listed:
 		h.list(out, r.WithContext(ctx), r.URL.Path)
 	case failed:
-		if !from.inPlace || h.options.Trustless || out.status != http.StatusNotFound || !h.hasRules(ctx, r.URL.Path) {
+		if !from.inPlace || from.trustless || out.status != http.StatusNotFound || !h.hasRules(ctx, r.URL.Path) {
 			h.explain(out, r, from)
 			return
 		}
@@ -305,7 +328,11 @@ func (h *handler) explain(out *response, r *http.Request, from origin) {
 
 	if from.shared && r.URL.Path == "/" && status < http.StatusInternalServerError {
 		out.Header().Del("Etag")
-		h.write(out.client, http.StatusOK, "welcome", nil)
+		page := "welcome"
+		if from.trustless {
+			page = "trustless"
+		}
+		h.write(out.client, http.StatusOK, page, nil)
 		return
 	}
 

@@ -22,6 +22,7 @@ type hosts struct {
 	domains   map[string]bool // serve subdomains
 	paths     map[string]bool // serve paths: names and addresses
 	sites     map[string]bool // serve their DNSLink
+	trustless []string        // serve only verifiable responses, as do the names below them
 	anyPath   bool
 	anySite   bool
 	nearby    bool // LocalNetwork
@@ -60,6 +61,17 @@ func newHosts(o Options) (*hosts, error) {
 			return nil, err
 		}
 		h.paths[host] = true
+	}
+
+	for _, name := range o.TrustlessHosts {
+		host, err := ParseHost(name)
+		if err != nil {
+			return nil, err
+		}
+		h.trustless = append(h.trustless, host)
+		if !h.domains[host] {
+			h.paths[host] = true
+		}
 	}
 
 	for _, name := range o.Sites {
@@ -119,6 +131,8 @@ type origin struct {
 	inPlace bool   // shared, but web pages are redirected to an origin of their own
 	content bool   // prefix and the URL's path together are the content path
 	prefix  string // "/ipfs/{cid}" under a subdomain, else empty
+
+	trustless bool // only verifiable responses are served
 }
 
 // admit reports whether the request is for this gateway, and for which origin. It leaves at most
@@ -136,8 +150,8 @@ func (h *hosts) admit(r *http.Request) (origin, bool) {
 
 // forwarded returns the name in X-Forwarded-Host that counts instead of Host, or "". Each proxy
 // appends the name that it was asked for, and the client may have made up the start of the list. So
-// the list is read backwards from Host. It ends at a name with an origin of its own, and never
-// leads from a public name to a loopback name.
+// the list is read backwards from Host. It ends at a name with an origin of its own or a trustless one,
+// and never leads from a public name to a loopback name.
 func (h *hosts) forwarded(r *http.Request) (name string) {
 	last := r.Host
 	for _, next := range slices.Backward(strings.Split(strings.Join(r.Header.Values("X-Forwarded-Host"), ","), ",")) {
@@ -148,12 +162,19 @@ func (h *hosts) forwarded(r *http.Request) (name string) {
 		known := bareName(last)
 		from, ok := h.match(known)
 		ownOrigin := ok && !from.shared
-		if ownOrigin || h.sites[known] || (loopback(next) && !near(known)) {
+		if ownOrigin || h.sites[known] || h.isTrustless(known) || (loopback(next) && !near(known)) {
 			break
 		}
 		name, last = next, next
 	}
 	return name
+}
+
+// isTrustless reports whether a host is one of TrustlessHosts, or below one.
+func (h *hosts) isTrustless(host string) bool {
+	return slices.ContainsFunc(h.trustless, func(name string) bool {
+		return strings.HasSuffix("."+bareName(host), "."+name)
+	})
 }
 
 // bareName returns a host in lower case, without port and final dot.

@@ -57,6 +57,10 @@ type Options struct {
 	// and other formats get status 406, under every host name.
 	Trustless bool
 
+	// TrustlessHosts lists names under which, and below which, the gateway behaves as with Trustless. A name serves
+	// paths, or subdomains if it is in Hosts too. Default: none.
+	TrustlessHosts []string
+
 	// Serves reports whether a block may be served, such as node.Node.IsPublished. Other blocks count as missing,
 	// inline ones too. It implies NoFetch. Default: all may.
 	Serves func(context.Context, cid.Cid) (bool, error)

@@ -226,3 +226,28 @@ func TestTrustlessServesOnlyWhatCanBeVerified(t *testing.T) {
 	s.get("/", subdomain).want(t, 406)
 	s.get("/?format=raw", subdomain).want(t, 200).wantBody(t, dir.RawData())
 }
+
+func TestTrustlessHosts(t *testing.T) {
+	d := newDAG(t)
+	c := d.block([]byte("text"), cid.Raw).String()
+	s := newSite(t, nil, d.memory(), gateway.Options{
+		Hosts: []string{"sub.org"}, PathHosts: []string{"myblocks.org"}, TrustlessHosts: []string{"Blocks.org", "sub.org"},
+	})
+
+	for _, headers := range [][]string{
+		{"Host: blocks.org"},
+		{"Host: BLOCKS.org.:8080"},
+		{"X-Forwarded-Host: blocks.org"},
+		{"Host: blocks.org", "X-Forwarded-Host: myblocks.org"},
+		{"X-Forwarded-Host: myblocks.org, blocks.org"},
+	} {
+		s.get("/ipfs/"+c, headers...).want(t, 406)
+		s.get("/ipfs/"+c+"?format=raw", headers...).want(t, 200)
+		if first := s.get("/", headers...).want(t, 200).wantText(t, "?format=car"); bytes.Contains(first.body, []byte("<form")) {
+			t.Errorf("%q: the first page offers to open files", headers)
+		}
+	}
+	s.get("/", "Host: "+c+".ipfs.sub.org:8080").want(t, 406)
+	s.get("/?format=car", "Host: "+c+".ipfs.sub.org:8080").want(t, 200)
+	s.get("/ipfs/"+c, "Host: myblocks.org").want(t, 200)
+}
