@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"time"
 
 	"github.com/ipfs/go-cid"
 	ma "github.com/multiformats/go-multiaddr"
@@ -14,12 +15,22 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/routingapi"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/base/logs"
 	"github.com/p2pnode/p2pnode/internal/base/tracing"
 	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
 	"github.com/p2pnode/p2pnode/node"
+)
+
+const (
+	// gatewayPauseMax lets a paused video resume. Left unset, it would shrink to the retrieval timeout.
+	gatewayPauseMax = 12 * time.Hour
+	// searchTime is the default retrieval timeout, within which the node gives up a futile search by itself.
+	searchTime = 30 * time.Second
+	// searchPause separates the searches for one block, since each may cost a DHT lookup.
+	searchPause = 5 * time.Second
 )
 
 // OpenGateway opens a gateway with the default settings.
@@ -40,7 +51,7 @@ func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, erro
 	o.Denylist = n
 	o.LocalNetwork = !l.Addr().(*net.TCPAddr).IP.IsLoopback()
 	views := gatewayViews{owner: n, public: n.Public()}
-	source := func(ctx context.Context) block.Getter { return session{views.of(ctx).Session(ctx)} }
+	source := func(ctx context.Context) block.Getter { return session{views.of(ctx).Session(ctx), o.RetrievalTimeout} }
 	o.Lend = views.lend
 	h, err := gateway.New(source, views, o)
 	if err != nil {
@@ -102,10 +113,13 @@ func (d *Daemon) warnOfUnprovenOwner(l net.Listener) {
 	}
 }
 
-// withPolicy adds the settings that limit the gateway's content and its concurrency.
+// withPolicy adds the settings that limit the gateway's content, its waits and its concurrency.
 func (d *Daemon) withPolicy(o gateway.Options) gateway.Options {
 	o.PublicOnly = d.config.GatewayPublicOnly()
 	o.Trustless = d.config.GatewayTrustless
+	o.TrustlessHosts = d.config.GatewayTrustlessHosts
+	o.RetrievalTimeout = d.config.RetrievalTimeout()
+	o.PauseMax = gatewayPauseMax
 	o.ConcurrencyMax = d.gatewayConcurrency()
 	switch d.config.GatewayMode {
 	case config.GatewayNoFetch:
@@ -185,7 +199,29 @@ func (v gatewayViews) Hold(root cid.Cid) (release func()) {
 }
 
 // session is a fetch for the gateway that can report its phase.
-type session struct{ *node.Session }
+type session struct {
+	*node.Session
+	timeout time.Duration // for a retrieval
+}
+
+// Get repeats a futile search if the timeout is above searchTime, which would otherwise not make a request wait longer.
+func (s session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	if s.timeout <= searchTime {
+		return s.Session.Get(ctx, c)
+	}
+
+	// The gateway's own timer rests while a client pauses, so it would not end the searches for blocks that lie ahead.
+	deadline := time.Now().Add(s.timeout)
+	for {
+		b, err := s.Session.Get(ctx, c)
+		if !errors.Is(err, block.ErrNotFound) || time.Now().After(deadline) {
+			return b, err
+		}
+		if !backoff.Sleep(ctx, searchPause) {
+			return b, err
+		}
+	}
+}
 
 // Phase returns the fetch's phase, for the gateway's error pages.
 func (s session) Phase() string { return s.Progress().Phase }

@@ -69,9 +69,11 @@ type Config struct {
 	GatewayRouting    bool
 	API               string
 
-	GatewayOwners      []string
-	GatewayTrustless   bool
-	GatewayConcurrency string
+	GatewayOwners           []string
+	GatewayTrustless        bool
+	GatewayTrustlessHosts   []string
+	GatewayRetrievalTimeout string
+	GatewayConcurrency      string
 
 	KuboAPI        string
 	KuboAPIAuth    string
@@ -144,6 +146,8 @@ func (c *Config) Settings() []Setting {
 		{"gateway_mode", &c.GatewayMode, GatewayFetch, "what the gateway serves: fetch for any content, no-fetch for blocks in the repo, pinned for pins and public shares", checkGatewayMode},
 		{"gateway_owners", &c.GatewayOwners, []string(nil), "users of this machine who get private content from the gateway; none serves only public content; if empty, the daemon's user and, if that is a service account, root and the login accounts", checkUser},
 		{"gateway_trustless", &c.GatewayTrustless, false, "serve only responses that clients can verify: blocks, CARs and IPNS records, but no files or sites", nil},
+		{"gateway_trustless_hosts", &c.GatewayTrustlessHosts, []string(nil), "host names that the gateway accepts, and under which it serves only verifiable responses, as with gateway_trustless", checkTrustlessHost},
+		{"gateway_retrieval_timeout", &c.GatewayRetrievalTimeout, "30s", "how long a gateway request may wait for its next content before it fails with 504; above 30s, a search that finds nothing is repeated until then", checkRetrievalTimeout},
 		{"gateway_concurrency", &c.GatewayConcurrency, "", "number of requests that the gateway runs at once, beyond which clients get 429; if empty, 128", checkCount},
 		{"gateway_routing", &c.GatewayRouting, false, "serve delegated routing (/routing/v1) on the gateway's port", nil},
 		{"web", &c.Web, Off, "host:port on which this daemon hosts the web links of other peers, behind a reverse proxy, or off", checkListen},

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/p2pnode/p2pnode/internal/base/quantity"
 )
 
 // The values of GatewayMode.
@@ -59,6 +62,26 @@ func checkUser(text string) (string, error) {
 	}
 	if strings.ContainsAny(text, " :*") {
 		return "", fmt.Errorf("%q is not a user's name or ID, or none", text)
+	}
+	return text, nil
+}
+
+func checkTrustlessHost(text string) (string, error) {
+	if text == "*" {
+		return "", errors.New("* is not a host name: set gateway_trustless to cover all")
+	}
+	return checkGatewayHost(text)
+}
+
+// RetrievalTimeout returns GatewayRetrievalTimeout parsed.
+func (c *Config) RetrievalTimeout() time.Duration {
+	d, _ := quantity.Duration(c.GatewayRetrievalTimeout) // checked when set
+	return d
+}
+
+func checkRetrievalTimeout(text string) (string, error) {
+	if d, err := quantity.Duration(text); err != nil || d <= 0 {
+		return "", fmt.Errorf("%q is not a time above zero, such as 10s or 2m", text)
 	}
 	return text, nil
 }
