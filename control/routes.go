@@ -34,6 +34,8 @@ func (s *server) nodeRoutes() []route {
 		{"GET", "doctor", s.events(s.doctor)},
 		// api_stat.go
 		{"GET", "stat", s.events(s.stat)},
+		// api_pprof.go
+		{"POST", "pprof", s.events(endless(s.pprof))},
 		// api_peers.go
 		{"GET", "peers", s.events(s.peers)},
 		{"POST", "peers/connect", s.events(s.connect)},

@@ -105,7 +105,7 @@ func addCommands(root *cobra.Command, a *env.Env) {
 	section("node", "Run a node:", "init", "daemon", "stop", "status", "id", "config", "relay")
 	section("network", "Find peers and content:", "peers", "peering", "find", "provide", "offer", "offers", "pubsub")
 	section("repo", "Maintain the repo:", "gc", "verify", "backup", "restore", "import-kubo")
-	section("diagnose", "Troubleshoot:", "doctor", "stat")
+	section("diagnose", "Troubleshoot:", "doctor", "stat", "pprof")
 }
 
 // negativeLast moves a negative number among the arguments of doc set to the end, behind --, so that it is not parsed

@@ -15,6 +15,6 @@ func Commands(e *env.Env) []*cobra.Command {
 	a := &app{e}
 	return []*cobra.Command{
 		initCommand(a), daemonCommand(a), stopCommand(a), statusCommand(a), idCommand(a), statCommand(a),
-		configCommand(a), relayCommand(a), peeringCommand(a), limitCommand(a), uiCommand(a), demoCommand(a),
+		configCommand(a), relayCommand(a), peeringCommand(a), limitCommand(a), uiCommand(a), demoCommand(a), pprofCommand(a),
 	}
 }
