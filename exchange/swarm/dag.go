@@ -256,10 +256,6 @@ func (m *Machine) held(blocks []Sized) {
 func (m *Machine) announce(d *dag, fresh []int) {
 	all := rangesOf(fresh)
 	for _, l := range d.links {
-		if m.o.MayServe == nil {
-			m.announceTo(l, all)
-			continue
-		}
 		shown, receipts := m.splitVisible(l, fresh)
 		if len(shown) == len(fresh) {
 			m.announceTo(l, all)

@@ -218,6 +218,7 @@ func (m *Machine) leave(id uint64) {
 	// Stop fetching. The DAG and the links with a channel of the peer's remain for serving, until prune forgets them.
 	for _, l := range slices.Clone(d.links) {
 		m.cancelAll(l)
+		m.confirm(l)
 		m.closeMine(l)
 	}
 	m.alarms.Stop(&d.fetch.shortage.rescan)

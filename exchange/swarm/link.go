@@ -27,7 +27,7 @@ type link struct {
 	steals   int               // leaves being cancelled elsewhere in this peer's favour
 	barred   map[int]time.Time // leaves to get elsewhere, and until when
 	denials  map[int]int       // by leaf, how often it answered a request with a Miss
-	unstored map[int]bool      // leaves that it has sent and that are not stored yet; see splitVisible
+	unstored map[int]bool      // leaves that it has sent and that we have not announced as stored; see splitVisible and confirm
 	reopens  int               // see reopensMax
 
 	theirs   inChannel

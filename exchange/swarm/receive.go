@@ -101,9 +101,7 @@ func (m *Machine) countDuplicate(r *remote, size int) {
 }
 
 func (m *Machine) deliver(l *link, e Leaf) {
-	if m.o.MayServe != nil {
-		l.unstored[e.Number] = true
-	}
+	l.unstored[e.Number] = true
 	m.stats.LeavesIn++
 	m.stats.BytesIn += int64(e.Block.Size())
 	m.do(Deliver{IDs: l.d.fetch.ids, Block: e.Block, From: l.r.id})

@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,13 +15,13 @@ const receiversMax = 128
 // receiverState is the progress of a peer that fetches a DAG from us. It outlives the link.
 type receiverState struct {
 	id  peer.ID
-	has leaves // announced by it, or sent to it
+	has leaves // announced by it; a leaf that was only written may still be in our socket
 }
 
 // Receiver is the progress of a peer that fetches a DAG.
 type Receiver struct {
 	Peer   peer.ID
-	Leaves int // that it has
+	Leaves int // that it has confirmed
 	Of     int // leaves of the DAG
 }
 
@@ -68,6 +69,22 @@ func (l *link) noteReceived(i int) {
 	}
 }
 
+// confirm is the last word of a fetch to a peer, which counts only the leaves that we acknowledge. A fetch may end
+// before its last leaves are stored. A complete one names all that both sides have, since an acknowledgement may have
+// been lost with an earlier connection.
+func (m *Machine) confirm(l *link) {
+	d := l.d
+	got := slices.Collect(maps.Keys(l.unstored))
+	if l.mine.state == channelOpen && d.state == dagKnown && d.fetch.left == 0 {
+		for i, c := range d.leaves {
+			if l.has.has(i) && m.mayServe(l.r, c) {
+				got = append(got, i)
+			}
+		}
+	}
+	m.acknowledge(l, rangesOf(got))
+}
+
 // Elsewhere returns how many leaves of a DAG its connected receivers have between them, and how
 // many there are.
 func (m *Machine) Elsewhere(root cid.Cid) (have, of int) {
@@ -83,7 +100,7 @@ func (m *Machine) Elsewhere(root cid.Cid) (have, of int) {
 		}
 		switch l := r.linkTo(d); {
 		case l != nil:
-			all.addAll(l.has) // not t.has: leaves in flight are lost if this side leaves now
+			all.addAll(l.has) // not t.has, which keeps leaves that the peer has lost since
 		case t.has.count() == len(d.leaves): // a peer that is done confirms nothing more
 			all.addAll(t.has)
 		}

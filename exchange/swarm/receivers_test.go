@@ -1,9 +1,12 @@
 package swarm_test
 
 import (
+	"io"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
@@ -36,5 +39,35 @@ func TestReceivers(t *testing.T) {
 	}
 	if have, _ := seed.Swarm.Elsewhere(s.root); have != 0 {
 		t.Errorf("%d leaves are elsewhere, and nobody is connected", have)
+	}
+}
+
+// A write returns while its bytes are still in the socket, and a receiver also closes a channel when it gives up.
+func TestReceiverHasOnlyWhatItConfirms(t *testing.T) {
+	p := play(t, io.Discard, "store all 2", "up a", "a open", "a request 0", "written a", "a got 0", "a request 1", "written a")
+	p.step(swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Close{Channel: 1}}})
+
+	if list := p.Swarm.Receivers(p.s.root); len(list) != 1 || list[0].Leaves != 1 {
+		t.Errorf("one leaf is confirmed, and the receivers are %+v", list)
+	}
+	if have, of := p.Swarm.Elsewhere(p.s.root); have == of {
+		t.Error("all leaves count as elsewhere")
+	}
+}
+
+func TestLeaveConfirmsLeaves(t *testing.T) {
+	for leaves, want := range map[string]string{
+		"3": "got [1]",   // which is not stored yet
+		"2": "got [0 1]", // all of a complete DAG
+	} {
+		var out strings.Builder
+		p := play(t, &out, "store none "+leaves, "up a", "fetch", "a nodes", "a have 0 1", "a leaf 0")
+		p.Swarm.Step(p.s.Now(), p.message("a", "leaf", []string{"1"})) // the store does not answer
+		out.Reset()
+		p.step(swarm.Leave{ID: 1})
+
+		if before, _, _ := strings.Cut(out.String(), "close"); !strings.Contains(before, want) {
+			t.Errorf("want %q before the close:\n%s", want, &out)
+		}
 	}
 }

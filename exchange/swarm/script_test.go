@@ -35,7 +35,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the scripts in testdata; be a
 // Round trips take 50 ms. Control frames are written, and the store answers, at once.
 func TestScripts(t *testing.T) {
 	script.Run(t, *rewrite, func(t *testing.T, out io.Writer) func([]string) {
-		p := &player{t: t, out: out, channels: make(map[peer.ID]uint32), writes: make(map[peer.ID][]uint64)}
+		p := play(t, out)
 		return func(words []string) { p.command(words[0], words[1:]) }
 	})
 }
@@ -48,6 +48,16 @@ type player struct {
 	channels map[peer.ID]uint32 // that the machine opened
 	writes   map[peer.ID][]uint64
 	out      io.Writer
+}
+
+// play returns a player that has run the lines.
+func play(t *testing.T, out io.Writer, lines ...string) *player {
+	p := &player{t: t, out: out, channels: make(map[peer.ID]uint32), writes: make(map[peer.ID][]uint64)}
+	for _, line := range lines {
+		words := strings.Fields(line)
+		p.command(words[0], words[1:])
+	}
+	return p
 }
 
 func (p *player) number(word string) int {

@@ -140,9 +140,6 @@ func (m *Machine) served(r *remote, e Served) {
 
 	l, rest := w.link, w.reply.Leaves()
 	if !e.Failed {
-		for _, i := range rest {
-			l.noteReceived(i)
-		}
 		r.traffic.out += int64(e.Size)
 		m.stats.BytesOut += int64(e.Size)
 		m.stats.LeavesOut += int64(w.leaves - len(e.Missing))

@@ -24,7 +24,11 @@ func catCommand(a *app) *cobra.Command {
 		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withRef(cmd.Context(), env.JoinTicket(args)[0], func(b *env.Backend, ref string) error {
-				return a.cat(cmd.Context(), b, control.Ref{Ref: ref, Timeout: timeout}, int64(offset), int64(length))
+				err := a.cat(cmd.Context(), b, control.Ref{Ref: ref, Timeout: timeout}, int64(offset), int64(length))
+				if err == nil {
+					partAtOnce(cmd.Context(), b, ref)
+				}
+				return err
 			})
 		},
 	}

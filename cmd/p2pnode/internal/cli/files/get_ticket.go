@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
@@ -131,9 +133,25 @@ func (a *app) getOpened(ctx context.Context, b *env.Backend, t ticket.Ticket, s 
 		}
 	}
 
-	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.Node == nil || o.DryRun || o.Out == "-" { // a pipe's reader waits for the exit
+	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.Node == nil || o.DryRun {
 		return err
+	}
+	if o.Out == "-" {
+		partAtOnce(ctx, b, s.Cid)
+		return nil
 	}
 	b.Node.Part(ctx, t.Root, func() { a.Note("seeding to other downloaders for a short time; press Ctrl-C to stop") })
 	return nil
+}
+
+// partAtOnce lets a ticket's sender hear that all of ref has arrived, before this process closes its node. It does not
+// stay for other downloaders, since a pipe's reader waits for the exit.
+func partAtOnce(ctx context.Context, b *env.Backend, ref string) {
+	root, err := cid.Decode(ref)
+	if err != nil || b.Node == nil { // a path is only a part of the share, and a daemon stays connected
+		return
+	}
+	ctx, leave := context.WithCancel(ctx)
+	defer leave()
+	b.Node.Part(ctx, root, leave)
 }
