@@ -19,6 +19,8 @@ type ServerOptions struct {
 	Origins []string
 	// Add stands for Kubo's Import settings. Each is OPTION=VALUE, and applies unless a call of add has that option.
 	Add []string
+	// WebRTCAddrs makes id and the swarm calls list WebRTC-direct addresses, which ipfs-http-client cannot parse.
+	WebRTCAddrs bool
 
 	Version   string   // of the program
 	Repo      string   // the repo's folder, for repo/stat
@@ -36,7 +38,8 @@ func (o ServerOptions) Check() error {
 }
 
 func (o ServerOptions) parse() (rpc.Options, error) {
-	parsed := rpc.Options{Origins: o.Origins, Add: o.Add, Version: o.Version, Repo: o.Repo, Bootstrap: o.Bootstrap, Gateway: o.Gateway, Logger: o.Logger}
+	parsed := rpc.Options{Origins: o.Origins, Add: o.Add, WebRTCAddrs: o.WebRTCAddrs,
+		Version: o.Version, Repo: o.Repo, Bootstrap: o.Bootstrap, Gateway: o.Gateway, Logger: o.Logger}
 	for _, text := range o.Credentials {
 		c, err := rpc.ParseCredential(text)
 		if err != nil {

@@ -37,6 +37,8 @@ type Options struct {
 	Origins []string
 	// Add holds the defaults of add.
 	Add AddDefaults
+	// WebRTCAddrs makes id and the swarm calls list WebRTC-direct addresses, which ipfs-http-client cannot parse.
+	WebRTCAddrs bool
 
 	// Version is this program's version.
 	Version string

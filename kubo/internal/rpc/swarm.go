@@ -40,10 +40,21 @@ type identity struct {
 // stringList is the answer of several calls.
 type stringList struct{ Strings []string }
 
+const webRTCDirect = "/webrtc-direct"
+
+// listable returns the addresses that clients get. Every daemon has WebRTC-direct addresses by default, and
+// ipfs-http-client fails a whole call on one.
+func (s *server) listable(addrs []string) []string {
+	if s.options.WebRTCAddrs {
+		return addrs
+	}
+	return slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool { return strings.Contains(addr, webRTCDirect) })
+}
+
 func (s *server) identify(ctx context.Context, p peer.ID) (identity, error) {
 	found, err := s.node.Identify(ctx, p)
 	id := identity{p.String(), append([]byte{}, found.PublicKey...), []string{}, found.Agent, found.Protocols}
-	for _, addr := range found.Addrs {
+	for _, addr := range s.listable(found.Addrs) {
 		id.Addresses = append(id.Addresses, addr+"/p2p/"+p.String())
 	}
 	if p == s.node.ID() {
@@ -62,11 +73,6 @@ func (s *server) id(ctx context.Context, c *call) (err error) {
 	id, err := s.identify(ctx, p)
 	if err != nil {
 		return err
-	}
-
-	// A daemon has WebRTC-direct addresses by default, and ipfs-http-client fails the whole call on one.
-	if p == s.node.ID() {
-		id.Addresses = slices.DeleteFunc(id.Addresses, func(addr string) bool { return strings.Contains(addr, "/webrtc-direct/") })
 	}
 
 	if name := c.text("peerid-base", "b58mh"); name != "b58mh" && name != "v0" {
@@ -91,6 +97,9 @@ func (s *server) swarmPeers(ctx context.Context, c *call) error {
 	wants := func(option string) bool { return c.bool("verbose", false) || c.bool(option, false) }
 	for _, p := range s.node.Peers() {
 		conn := connection{Addr: p.Addr, Peer: p.ID, Identify: identity{PublicKey: []byte{}}}
+		if !s.options.WebRTCAddrs { // a browser stays in the list, under its IP address and port
+			conn.Addr, _, _ = strings.Cut(conn.Addr, webRTCDirect)
+		}
 		if wants("latency") {
 			conn.Latency = "n/a"
 			if p.RTT > 0 {
@@ -185,8 +194,8 @@ func (s *server) swarmAddrs(ctx context.Context, c *call) error {
 		if err != nil {
 			return err
 		}
-		if len(found.Addrs) > 0 {
-			addrs[p.ID] = found.Addrs
+		if list := s.listable(found.Addrs); len(list) > 0 {
+			addrs[p.ID] = list
 		}
 	}
 	return c.reply(struct{ Addrs map[string][]string }{addrs})
@@ -194,13 +203,13 @@ func (s *server) swarmAddrs(ctx context.Context, c *call) error {
 
 func (s *server) swarmAddrsLocal(ctx context.Context, c *call) error {
 	if c.bool("id", false) {
-		return c.reply(stringList{slices.Sorted(slices.Values(s.node.Addrs()))})
+		return c.reply(stringList{slices.Sorted(slices.Values(s.listable(s.node.Addrs())))})
 	}
 	self, err := s.node.Identify(ctx, s.node.ID())
 	if err != nil {
 		return err
 	}
-	return c.reply(stringList{self.Addrs})
+	return c.reply(stringList{s.listable(self.Addrs)})
 }
 
 func (s *server) swarmAddrsListen(ctx context.Context, c *call) error {

@@ -35,6 +35,7 @@ func (d *Daemon) openKuboAPI() error {
 		Credentials: credentials,
 		Origins:     c.KuboAPIOrigins,
 		Add:         c.KuboAPIAdd,
+		WebRTCAddrs: c.KuboListsWebRTC(),
 		Version:     version.Current().Version,
 		Repo:        d.dir,
 		Bootstrap:   c.Bootstrap,

@@ -78,6 +78,7 @@ type Config struct {
 	KuboAPI        string
 	KuboAPIAuth    string
 	KuboAPIOrigins []string
+	KuboAPIWebRTC  bool
 	KuboAPIAdd     []string
 
 	Denylists       []string
@@ -163,6 +164,7 @@ func (c *Config) Settings() []Setting {
 		{"kubo_api_auth", &c.KuboAPIAuth, "", "credential for Kubo's RPC API: bearer:TOKEN, basic:USER:PASSWORD, or file:PATH with one per line; required beyond loopback unless it is none", checkKuboAuth},
 		{"kubo_api_origins", &c.KuboAPIOrigins, []string(nil), "origins of web pages that may call Kubo's RPC API, such as https://app.example.org; * allows all", checkOrigin},
 		{"kubo_api_add", &c.KuboAPIAdd, []string(nil), "defaults for the options of add in Kubo's RPC API, such as cid-version=1", checkKuboAdd},
+		{"kubo_api_webrtc", &c.KuboAPIWebRTC, false, "list WebRTC-direct addresses in Kubo's RPC API, although ipfs-http-client fails on them; if unset, such an address in listen turns it on", nil},
 		{"metrics", &c.Metrics, Off, "host:port for Prometheus /metrics, /healthz and /readyz, or off", checkListen},
 		{"limit_up", &c.LimitUp, "0", "upload limit outside the local network, including relayed traffic, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
 		{"limit_down", &c.LimitDown, "0", "download limit outside the local network, including relayed traffic; 0 is unlimited", checkLimit},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/kubo"
@@ -97,4 +98,13 @@ func readCredentials(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s is not a file of at most %d bytes", path, credentialsSizeMax)
 	}
 	return readText(path)
+}
+
+// KuboListsWebRTC reports whether Kubo's RPC API lists WebRTC-direct addresses. An operator who has named such a
+// listener expects to see it, unless kubo_api_webrtc says otherwise.
+func (c *Config) KuboListsWebRTC() bool {
+	if c.IsSet("kubo_api_webrtc") {
+		return c.KuboAPIWebRTC
+	}
+	return slices.ContainsFunc(c.Listen, func(addr string) bool { return strings.Contains(addr, "/webrtc-direct") })
 }
