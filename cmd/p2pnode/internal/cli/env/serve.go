@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/terminal"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -33,36 +34,32 @@ func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Bac
 		return err
 	}
 
-	// A running daemon keeps serving after the command, so there is nothing to wait for.
-	if err := node.CheckRepo(dir); err == nil {
-		c, err := control.Dial(ctx, dir)
-		if err == nil {
-			b := &Backend{Client: c, Online: true}
-			return b.Use(func(b *Backend) error {
-				err := f(ctx, b)
-				a.NoteShares(ctx, b, "the daemon is serving")
-				return errors.Join(err, a.End())
-			})
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+
+	// Of commands that start at once, one locks the repo, and answers the others only when it has opened it.
+	began := time.Now()
+	c, d, err := a.dialOrOpen(ctx, stop, dir)
+	for errors.As(err, new(*node.LockedError)) && time.Since(began) < lockedTime {
+		if !backoff.Sleep(ctx, dialPause) {
+			return ctx.Err()
 		}
-		if !errors.Is(err, control.ErrNoDaemon) {
-			return err
-		}
-	} else if !errors.Is(err, node.ErrNoRepo) {
+		c, d, err = a.dialOrOpen(ctx, stop, dir)
+	}
+	if err != nil {
 		return err
 	}
 
-	// Otherwise start a daemon in this process.
-	c, err := config.Load(dir)
-	if err != nil {
-		return err
+	// A running daemon keeps serving after the command, so there is nothing to wait for.
+	if c != nil {
+		b := &Backend{Client: c, Online: true}
+		return b.Use(func(b *Backend) error {
+			err := f(ctx, b)
+			a.NoteShares(ctx, b, "the daemon is serving")
+			return errors.Join(err, a.End())
+		})
 	}
-	c.DisableServers()
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	d, err := daemon.Open(ctx, stop, dir, c, a.Logger(c))
-	if err != nil {
-		return err
-	}
+
 	served := make(chan error, 1)
 	go func() { served <- d.Run(ctx, func() {}) }()
 
@@ -78,6 +75,26 @@ func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Bac
 	a.NoteShares(context.WithoutCancel(ctx), b, "still shared (the next share or daemon command resumes serving)")
 	stop()
 	return errors.Join(err, b.Close(), <-served, d.Close())
+}
+
+// dialOrOpen returns a client of the repo's daemon or, if there is none, a daemon in this process.
+func (a *Env) dialOrOpen(ctx context.Context, stop func(), dir string) (*control.Client, *daemon.Daemon, error) {
+	if err := node.CheckRepo(dir); err == nil {
+		client, err := control.Dial(ctx, dir)
+		if !errors.Is(err, control.ErrNoDaemon) {
+			return client, nil, err
+		}
+	} else if !errors.Is(err, node.ErrNoRepo) {
+		return nil, nil, err
+	}
+
+	c, err := config.Load(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	c.DisableServers()
+	d, err := daemon.Open(ctx, stop, dir, c, a.Logger(c))
+	return nil, d, err
 }
 
 // receiversInterval is how often a serving command polls for downloaders.
