@@ -224,4 +224,10 @@ func (s session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 }
 
 // Phase returns the fetch's phase, for the gateway's error pages.
-func (s session) Phase() string { return s.Progress().Phase }
+func (s session) Phase() string {
+	phase := s.Progress().Phase
+	if phase == "idle" && s.timeout > searchTime { // between two searches
+		return "searching"
+	}
+	return phase
+}

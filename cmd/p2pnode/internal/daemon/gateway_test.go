@@ -23,7 +23,7 @@ func TestSessionPhase(t *testing.T) {
 	t.Cleanup(func() { n.Close() })
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	s := session{n.Session(ctx)}
+	s := session{Session: n.Session(ctx)}
 	if got := s.Phase(); got != "idle" {
 		t.Errorf("phase %q before anything was asked for", got)
 	}
