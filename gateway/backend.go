@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/ipfs/boxo/blockservice"
 	"github.com/ipfs/boxo/blockstore"
 	"github.com/ipfs/boxo/files"
@@ -35,6 +36,7 @@ type backend struct {
 	service blockservice.BlockService
 	screen  *screen
 	names   namesys.NameSystem
+	types   *lru.Cache[typeKey, string]
 	buffers recycle.Pool // of responses
 	// over returns a backend that reads only from the given store.
 	over func(blockstore.Blockstore) (*gateway.BlocksBackend, error)
@@ -74,7 +76,14 @@ func newBackend(source func(ctx context.Context) block.Getter, local *screen, o 
 	if err != nil {
 		return nil, err
 	}
-	return &backend{BlocksBackend: online, reader: newReader(service, local), cache: cache, service: service, screen: local, names: names, over: over}, nil
+	types, err := lru.New[typeKey, string](typesMax)
+	if err != nil {
+		return nil, err
+	}
+	return &backend{
+		BlocksBackend: online, reader: newReader(service, local), cache: cache, service: service,
+		screen: local, names: names, types: types, over: over,
+	}, nil
 }
 
 // holder is a getter that can keep a DAG from being collected.
@@ -131,8 +140,8 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 		if err == nil && len(ranges) > 0 {
 			root := n.root // narrow drops it
 			err = n.narrow(ranges[0])
-			if n.start > 0 {
-				md.ContentType = typeWithoutStart(root)
+			if err == nil && ranges[0].From != 0 && ranges[0].From < size {
+				md.ContentType = b.typeOfRange(ctx, root)
 			}
 		}
 		if err != nil {

@@ -22,7 +22,7 @@ func BenchmarkSmallFile(b *testing.B) {
 		raw          bool
 		entries      int // of the file's folder, or 0 for none
 	}{
-		{name: "boxo", header: "Cache-Control: max-age=0\r\n", raw: true},
+		{name: "boxo", header: slowly + "\r\n", raw: true},
 		{name: "quick", raw: true},
 		{name: "dag-pb"},
 		{name: "among 20", raw: true, entries: 20},

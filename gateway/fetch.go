@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -31,6 +32,7 @@ var errBusy = errors.New("too many concurrent listings of large directories: try
 // travels in the request's context, since boxo passes nothing else down to the block store. It outlives the response
 // only in goroutines that see the context end.
 type fetch struct {
+	url     *url.URL
 	offline bool          // only-if-cached
 	ranges  string        // the Range header
 	timeout time.Duration // without progress
@@ -82,6 +84,7 @@ func (h *handler) newFetch(r *http.Request) (*fetch, context.Context) {
 	o := &h.options
 	ctx, cancel := context.WithCancelCause(r.Context())
 	f := &fetch{
+		url:       r.URL,
 		offline:   r.Header.Get("Cache-Control") == "only-if-cached",
 		ranges:    r.Header.Get("Range"),
 		timeout:   o.RetrievalTimeout,

@@ -180,7 +180,6 @@ type download struct {
 	root   block.Block // of the file; zero once it was opened
 	file   *unixfs.File
 	offset int64
-	start  int64  // of the requested range
 	until  int64  // the end of the requested range; 0 for none
 	first  []byte // read by narrow, and returned by the next Read
 }
@@ -228,7 +227,6 @@ func (d *download) narrow(r gateway.ByteRange) error {
 	if r.From < 0 { // the last bytes, or all of a shorter file (RFC 9110, 14.1.2)
 		d.offset = max(d.size+r.From, 0)
 	}
-	d.start = d.offset
 	if d.offset >= d.size {
 		return nil
 	}

@@ -140,7 +140,7 @@ func FuzzNode(f *testing.F) {
 			quick, slow := httptest.NewRecorder(), httptest.NewRecorder()
 			r := httptest.NewRequest(http.MethodGet, "http://127.0.0.1"+target, nil)
 			serve(t, h, quick, r.Clone(t.Context()))
-			r.Header.Set("Cache-Control", "max-age=0")
+			r.Header.Set("Service-Worker", "none") // see slowly
 			serve(t, h, slow, r.Clone(t.Context()))
 			if quick.Code >= 500 && quick.Code != http.StatusBadGateway && quick.Code != http.StatusGatewayTimeout {
 				t.Errorf("%s: status %d: %.300s", target, quick.Code, quick.Body)

@@ -80,6 +80,9 @@ func TestRange(t *testing.T) {
 	}
 }
 
+// slowly is a header that changes no answer, and leaves it to boxo.
+const slowly = "Service-Worker: none"
+
 // TestQuickIsNotDifferent asks for everything twice: as a plain request, and as
 // one that means the same but is not plain, so that boxo answers it.
 func TestQuickIsNotDifferent(t *testing.T) {
@@ -126,7 +129,7 @@ func TestQuickIsNotDifferent(t *testing.T) {
 				}
 				for _, method := range []string{http.MethodGet, http.MethodHead} {
 					quick := s.do(method, target, "Host: "+host, "Accept: text/html,*/*;q=0.8")
-					slow := s.do(method, target, "Host: "+host, "Accept: text/html,*/*;q=0.8", "Cache-Control: max-age=0")
+					slow := s.do(method, target, "Host: "+host, "Accept: text/html,*/*;q=0.8", slowly)
 					same(t, quick, slow)
 				}
 			}

@@ -137,7 +137,7 @@ func TestPathHosts(t *testing.T) {
 			s.get("/ipfs/"+c, "Host: "+host).want(t, want)
 			s.get("/ipfs/"+c, "X-Forwarded-Host: "+host+", 10.0.0.1").want(t, want)
 			if want == 200 {
-				s.get("/ipfs/"+c, "Host: "+host, "Cache-Control: max-age=0").want(t, 200, "Content-Security-Policy: sandbox allow-downloads allow-forms allow-modals allow-popups allow-scripts")
+				s.get("/ipfs/"+c, "Host: "+host, slowly).want(t, 200, "Content-Security-Policy: sandbox allow-downloads allow-forms allow-modals allow-popups allow-scripts")
 				s.get("/", "Host: "+host).want(t, 200).wantText(t, "p2pnode gateway")
 			}
 		}

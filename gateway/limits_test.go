@@ -76,7 +76,7 @@ func TestMetrics(t *testing.T) {
 	c := d.file([]byte("page"), 100, true).Cid().String()
 	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{Metrics: registry})
 	s.get("/ipfs/"+c).want(t, 200)
-	s.get("/ipfs/"+c, "Cache-Control: max-age=0").want(t, 200)
+	s.get("/ipfs/"+c, slowly).want(t, 200)
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)

@@ -6,11 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gabriel-vasile/mimetype"
-
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/webfile"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // narrow returns a request with at most one range and no If-Range, following RFC 9110, section 14. boxo knows no unit
@@ -48,17 +44,6 @@ func (h *handler) narrow(r *http.Request, from origin) *http.Request {
 		r.Header.Set("Range", "bytes="+ranges[0].String())
 	}
 	return r
-}
-
-// typeWithoutStart returns the Content-Type for a range that lacks the start of its file, unless the file's name tells it.
-// boxo would guess it from the range's own bytes, and so take a part of a PDF for a web page. A file of one block has its
-// start in root. That of any other is in a leaf which the range must not fetch.
-func typeWithoutStart(root block.Block) string {
-	data, isLeaf := codec.LeafData(root.Cid(), root.RawData())
-	if !isLeaf {
-		return "application/octet-stream"
-	}
-	return mimetype.Detect(data).String()
 }
 
 // same reports whether an If-Range condition matches the response headers, by strong ETag or by date.

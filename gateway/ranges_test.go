@@ -1,12 +1,16 @@
 package gateway_test
 
 import (
+	"bytes"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	ipld "github.com/ipfs/go-ipld-format"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/rangetest"
 )
 
@@ -29,14 +33,27 @@ func TestTypeIsNotGuessedFromTheMiddleOfAFile(t *testing.T) {
 	folder := d.directory(map[string]ipld.Node{"a.pdf": large})
 	s := newSite(t, nil, d.memory(), gateway.Options{})
 
-	for path, want := range map[string]string{
-		small.Cid().String():             "application/pdf",
-		wrapped.Cid().String():           "application/pdf",
-		large.Cid().String():             "application/octet-stream",
-		folder.Cid().String() + "/a.pdf": "application/pdf",
-	} {
-		s.get("/ipfs/"+path, "Range: bytes=0-9").want(t, 206, "Content-Type: application/pdf")
-		s.get("/ipfs/"+path, "Range: bytes=1000-").want(t, 206, "Content-Type: "+want).wantBody(t, []byte(page))
-		s.get("/ipfs/"+path, "Range: bytes=-28").want(t, 206, "Content-Type: "+want).wantBody(t, []byte(page))
+	for _, path := range []string{small.Cid().String(), wrapped.Cid().String(), large.Cid().String(), folder.Cid().String() + "/a.pdf"} {
+		const want = "Content-Type: application/pdf"
+		s.get("/ipfs/"+path, "Range: bytes=1000-").want(t, 206, want).wantBody(t, []byte(page))
+		s.get("/ipfs/"+path, "Range: bytes=-28").want(t, 206, want).wantBody(t, []byte(page))
+		s.get("/ipfs/"+path, "Range: bytes=-9999").want(t, 206, want).wantBody(t, pdf)
+		s.get("/ipfs/"+path, "Range: bytes=0-9").want(t, 206, want)
+	}
+}
+
+func TestRangeOfAFileWithoutItsStart(t *testing.T) {
+	d, data := newDAG(t), noise(15_000)
+	n := d.file(data, 5000, true)
+	local := d.memory()
+	local.delete(n.Links()[0].Cid)
+	for _, source := range []block.Getter{missing("no peers"), silent{}} {
+		synctest.Test(t, func(t *testing.T) {
+			h := must.Get(gateway.New(always(source), local, gateway.Options{}))
+			w := respond(h, loopbackRequest("/ipfs/"+n.Cid().String(), "127.0.0.1", "Range: bytes=6000-"))
+			if !bytes.Equal(w.Body.Bytes(), data[6000:]) || w.Header().Get("Cache-Control") != "no-store" {
+				t.Errorf("status %d, %d bytes, %v; want the range, and no cache to keep its type", w.Code, w.Body.Len(), w.Header())
+			}
+		})
 	}
 }

@@ -41,6 +41,8 @@ type response struct {
 	inPlace bool   // web pages must be redirected to an origin of their own
 	pages   string // the hash of this package's pages, which replaces boxo's in the ETags of listings
 
+	provisional bool // the type is a stand-in, which no cache may keep
+
 	status  int
 	outcome outcome
 	said    strings.Builder
@@ -65,6 +67,9 @@ func (w *response) WriteHeader(status int) {
 	}
 	w.status = status
 	w.limitCaching()
+	if w.provisional {
+		h.Set("Cache-Control", "no-store")
+	}
 	own := w.retag() // "" unless boxo has generated the page
 
 	switch {

@@ -1,0 +1,86 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"io"
+	"mime"
+	"path"
+	"time"
+
+	"github.com/gabriel-vasile/mimetype"
+	"github.com/ipfs/boxo/gateway"
+	boxopath "github.com/ipfs/boxo/path"
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/unixfs"
+)
+
+const (
+	// typesMax is how many files' types are remembered, so that a player's ranges read the first leaf only once.
+	typesMax = 2048
+	// startWaitMax is how long a range waits for the start of its file. Its own bytes have arrived by then, so a
+	// provider is connected.
+	startWaitMax = 5 * time.Second
+)
+
+// typeKey identifies a remembered type. The owner may have read a first leaf that is hidden from visitors.
+type typeKey struct {
+	file  cid.Cid
+	owner bool
+}
+
+// typeOfRange returns the Content-Type for a range that does not begin at 0, or "" if the file's name tells it. It is
+// the type of the whole file, because browsers refuse a range of media that has another.
+func (b *backend) typeOfRange(ctx context.Context, root block.Block) string {
+	f := fetchOf(ctx)
+	if mime.TypeByExtension(path.Ext(f.fileName(ctx))) != "" {
+		return ""
+	}
+	key := typeKey{root.Cid(), FromOwner(ctx)}
+	if known, ok := b.types.Get(key); ok {
+		return known
+	}
+
+	f.timer.Reset(f.timeout) // the range's first bytes are progress
+	ctx, cancel := context.WithTimeout(ctx, min(startWaitMax, f.timeout/2))
+	defer cancel()
+	start, err := b.reader.start(ctx, root)
+	if err != nil { // the range is served all the same
+		f.out.provisional = true
+		return "application/octet-stream"
+	}
+
+	detected := mimetype.Detect(start).String()
+	b.types.Add(key, detected)
+	return detected
+}
+
+// fileName returns the name from which boxo takes a file's type, or "".
+func (f *fetch) fileName(ctx context.Context) string {
+	if name := f.url.Query().Get("filename"); name != "" {
+		return name
+	}
+	p, ok := ctx.Value(gateway.ContentPathKey).(boxopath.Path)
+	if !ok || len(p.Segments()) <= 2 { // a namespace and a root
+		return ""
+	}
+	return path.Base(p.String())
+}
+
+// start returns the bytes from which a file's type is detected.
+func (r *reader) start(ctx context.Context, root block.Block) ([]byte, error) {
+	file, err := unixfs.OpenWith(ctx, rooted{r, root}, root.Cid(), unixfs.FileOptions{Decode: r.nodes.Decode})
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+
+	start := make([]byte, sniffSize)
+	n, err := file.ReadAt(start, 0)
+	if errors.Is(err, io.EOF) {
+		return start[:n], nil
+	}
+	return start, err
+}
