@@ -195,6 +195,9 @@ func (b *backend) GetAll(ctx context.Context, p path.ImmutablePath) (gateway.Con
 	}
 	b.hold(ctx, md.LastSegment.RootCid())
 	n, err := b.reader.node(ctx, md.LastSegment.RootCid(), pathOf(p))
+	if err == nil && fetchOf(ctx).head { // boxo would archive all of it
+		return md, files.NewBytesFile(nil), n.Close()
+	}
 	return md, n, blame(err)
 }
 

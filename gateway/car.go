@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 
 	"github.com/ipfs/boxo/blockservice"
@@ -43,6 +44,10 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 	}
 	if err != nil && !missing(err) {
 		return gateway.ContentPathMetadata{}, nil, blame(err)
+	}
+
+	if f.head && err == nil {
+		return md, http.NoBody, nil
 	}
 
 	f.limitStream(true)

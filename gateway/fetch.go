@@ -33,6 +33,7 @@ var errBusy = errors.New("too many concurrent listings of large directories: try
 // only in goroutines that see the context end.
 type fetch struct {
 	url     *url.URL
+	head    bool          // no body is sent
 	offline bool          // only-if-cached
 	ranges  string        // the Range header
 	timeout time.Duration // without progress
@@ -85,7 +86,8 @@ func (h *handler) newFetch(r *http.Request) (*fetch, context.Context) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	f := &fetch{
 		url:       r.URL,
-		offline:   r.Header.Get("Cache-Control") == "only-if-cached",
+		head:      r.Method == http.MethodHead,
+		offline:   onlyIfCached(r),
 		ranges:    r.Header.Get("Range"),
 		timeout:   o.RetrievalTimeout,
 		cancel:    cancel,

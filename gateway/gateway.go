@@ -298,14 +298,14 @@ func (h *handler) hasRules(ctx context.Context, at string) bool {
 	return err == nil
 }
 
-// forBoxo returns a copy of r whose URL boxo may modify, and whose ETags of listings are in boxo's form.
+// forBoxo returns a copy of r that boxo may modify, in the spelling that boxo understands.
 func (h *handler) forBoxo(r *http.Request) *http.Request {
-	at := *r.URL
-	at.RawQuery = boxoQuery(at.RawQuery)
-	r = r.WithContext(r.Context())
-	r.URL = &at
+	r = r.Clone(r.Context())
+	r.URL.RawQuery = boxoQuery(r.URL.RawQuery)
+	if onlyIfCached(r) {
+		r.Header.Set("Cache-Control", "only-if-cached")
+	}
 	if tags := r.Header.Get("If-None-Match"); strings.Contains(tags, h.pages.hash) {
-		r.Header = r.Header.Clone()
 		r.Header.Set("If-None-Match", strings.ReplaceAll(tags, h.pages.hash, assets.AssetHash))
 	}
 	return r

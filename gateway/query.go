@@ -8,12 +8,18 @@ import (
 
 // boxoQuery returns the query without the parameter "uri". Boxo would take that for a request to
 // the URI router on every path, also where it belongs to a site. The router is handler.open.
+// It also adds the scope that entity-bytes implies, without which boxo sends the whole DAG.
 func boxoQuery(query string) string {
 	pairs := slices.DeleteFunc(strings.Split(query, "&"), func(pair string) bool {
 		key, _, _ := strings.Cut(pair, "=")
 		key, _ = url.QueryUnescape(key)
 		return key == "uri"
 	})
+
+	values, _ := url.ParseQuery(query) // like boxo, skip the pairs that do not parse
+	if values.Has("entity-bytes") && !values.Has("dag-scope") {
+		pairs = append(pairs, "dag-scope=entity")
+	}
 	return strings.Join(pairs, "&")
 }
 

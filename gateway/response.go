@@ -140,6 +140,10 @@ func (w *response) Write(p []byte) (int, error) {
 		}
 		return len(p), nil
 	}
+	if w.fetch.head { // net/http would announce the length of a TAR's stand-in
+		return len(p), nil
+	}
+
 	w.fetch.timer.Stop() // waiting for the client does not count against RetrievalTimeout
 	n, err := w.client.Write(p)
 	w.fetch.timer.Reset(w.fetch.timeout)
