@@ -20,6 +20,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -158,6 +159,10 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	r = withOwner(r, h.options) // before admit, which removes headers
 	from, ok := h.hosts.admit(r)
+	vary(header, "Accept") // it chooses the format, also of an error
+	if r.Header.Get("X-Forwarded-Host") != "" {
+		vary(header, "X-Forwarded-Host")
+	}
 	if !ok {
 		h.fail(w, r, trouble{status: http.StatusForbidden, message: "this gateway does not serve the requested host", host: askedHost(r)})
 		return
@@ -192,9 +197,6 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	if r.Header.Get("X-Forwarded-Host") != "" {
-		header.Add("Vary", "X-Forwarded-Host") // a cache must not store the answer under Host alone
-	}
 	if from.shared {
 		header.Set("Content-Security-Policy", sandbox)
 	}
@@ -262,7 +264,11 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	case sent:
 		c.promise(true)
 	case moved:
-		c.Header().Set("Location", keepQuery(c.Header().Get("Location"), r.URL.RawQuery))
+		location := c.Header().Get("Location")
+		if !strings.HasPrefix(location, "/") {
+			vary(c.Header(), "X-Forwarded-Proto") // it chooses the scheme of a subdomain
+		}
+		c.Header().Set("Location", keepQuery(location, r.URL.RawQuery))
 		c.WriteHeader(out.status)
 	case listed:
 		h.list(out, r.WithContext(ctx), r.URL.Path)
@@ -302,6 +308,11 @@ func (h *handler) hasRules(ctx context.Context, at string) bool {
 func (h *handler) forBoxo(r *http.Request) *http.Request {
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = boxoQuery(r.URL.RawQuery)
+	r.Host = cmp.Or(r.Header.Get("X-Forwarded-Host"), r.Host) // or boxo redirects a forwarded subdomain to itself
+
+	if offersWrongPage(r) {
+		r.Header.Del("If-None-Match")
+	}
 	if onlyIfCached(r) {
 		r.Header.Set("Cache-Control", "only-if-cached")
 	}

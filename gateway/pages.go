@@ -76,6 +76,8 @@ func (h *handler) fail(w http.ResponseWriter, r *http.Request, t trouble) {
 		header.Set("Cache-Control", "no-store") // boxo may have declared the content immutable
 	}
 	switch t.status {
+	case http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable: // they hold only for this client
+		header.Set("Cache-Control", "no-store")
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		header.Set("Cache-Control", "no-store")
 		header.Set("Retry-After", retryAfterSeconds)
@@ -83,7 +85,7 @@ func (h *handler) fail(w http.ResponseWriter, r *http.Request, t trouble) {
 		header.Set("Retry-After", searchAfterSeconds)
 	}
 
-	if !strings.Contains(strings.Join(r.Header.Values("Accept"), ","), "text/html") {
+	if !accepts(r, "text/html") {
 		if t.status == http.StatusForbidden {
 			t.message += ": " + t.host + "\n" + hostCommand(t.host)
 		}
@@ -92,7 +94,6 @@ func (h *handler) fail(w http.ResponseWriter, r *http.Request, t trouble) {
 	}
 
 	header.Del("Content-Length")
-	header.Add("Vary", "Accept")
 	p := t.page(r)
 	p.Status, p.Message = fmt.Sprintf("%d %s", t.status, http.StatusText(t.status)), t.message
 	h.write(w, t.status, "error", p)

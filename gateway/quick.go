@@ -101,28 +101,20 @@ func (q *quick) serve(w *client, r *http.Request, from origin) bool {
 	return true
 }
 
-// plain reports whether r asks for the whole file, without a condition, a format or a proxy's headers.
+// plain reports whether r asks for the whole file, without a condition or a format.
 func plain(r *http.Request) bool {
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	if !reads || r.URL.RawQuery != "" {
 		return false
 	}
 	for _, name := range []string{
-		"Range", "If-None-Match", "If-Modified-Since", "If-Match", "If-Unmodified-Since", "If-Range",
-		"Cache-Control", "Service-Worker", "X-Forwarded-Host", "X-Forwarded-Proto",
+		"Range", "If-None-Match", "If-Modified-Since", "If-Match", "If-Unmodified-Since", "If-Range", "Service-Worker",
 	} {
 		if r.Header[name] != nil {
 			return false
 		}
 	}
-	for _, accept := range r.Header["Accept"] {
-		for _, format := range []string{"vnd.", "x-tar", "json", "cbor"} {
-			if strings.Contains(accept, format) {
-				return false
-			}
-		}
-	}
-	return true
+	return !acceptsFormat(r) && !onlyIfCached(r)
 }
 
 // split cuts "/ipfs/CID/a/b" into CID, a and b. It accepts only paths that need no cleaning, and no escaping in a
