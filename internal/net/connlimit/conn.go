@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/net/connstats"
 )
 
 // A client has a credit of time, which runs down while its server waits for it. It starts with graceTime for each
@@ -19,6 +21,8 @@ const (
 	byteTime = time.Millisecond
 	// creditMax is the longest pause that a transfer can have earned.
 	creditMax = 10 * time.Second
+	// watchPeriod is how often a blocked write asks the kernel whether its client reads.
+	watchPeriod = time.Second
 )
 
 // conn measures how long a client keeps its server waiting.
@@ -33,6 +37,8 @@ type conn struct {
 	due     time.Time     // when the credit ends, while it is idle or blocked
 	credit  time.Duration // otherwise
 	moved   int64         // bytes of the running request, after its header
+	watch   *time.Timer   // runs during a Write; nil before the first
+	sent    int64         // bytes that had left the kernel at the last look
 }
 
 // standing reports whether the server waits for a client whose credit has ended, and the bytes of its request so far.
@@ -75,7 +81,33 @@ func (c *conn) Write(p []byte) (int, error) {
 	c.beginWait()
 	c.earn(len(p)) // at once, since a large write to a slow client shows no progress until it ends
 	defer c.endWait(0)
+	defer c.startWatch().Stop()
 	return c.Conn.Write(p)
+}
+
+func (c *conn) startWatch() *time.Timer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.watch == nil {
+		c.watch = time.AfterFunc(watchPeriod, c.look)
+	} else {
+		c.watch.Reset(watchPeriod)
+	}
+	return c.watch
+}
+
+// look credits the bytes that the client has taken from the kernel's buffer. A write to a steady but slow reader can
+// block for longer than creditMax.
+func (c *conn) look() {
+	sent := connstats.Sent(c.Conn)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if sent == 0 || c.idle || c.blocked == 0 {
+		return
+	}
+	c.extend(sent - c.sent)
+	c.sent = sent
+	c.watch.Reset(watchPeriod)
 }
 
 func (c *conn) beginWait() {
@@ -95,17 +127,22 @@ func (c *conn) endWait(size int) {
 	c.credit = time.Until(c.due)
 }
 
-// earn adds the credit for size bytes during a wait. Debts are not carried beyond creditMax either.
+// earn adds the credit for size bytes during a wait.
 func (c *conn) earn(size int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.idle {
 		return
 	}
+	c.extend(int64(size))
+	c.moved += int64(size)
+}
+
+// extend moves the end of the credit for size bytes. Debts are not carried beyond creditMax either. c.mu is held.
+func (c *conn) extend(size int64) {
 	now := time.Now()
 	credit := max(c.due.Sub(now), -creditMax) + time.Duration(size)*byteTime
 	c.due = now.Add(min(credit, creditMax))
-	c.moved += int64(size)
 }
 
 func (c *conn) Close() error {

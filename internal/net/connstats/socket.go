@@ -57,3 +57,14 @@ func (s *Socket) control(f func(fd uintptr) error) (ok bool) {
 	err := s.raw.Control(func(fd uintptr) { ok = f(fd) == nil })
 	return ok && err == nil
 }
+
+// Sent returns Stats.Sent of a TCP connection, and 0 for any other. It grows while a slow peer reads, whereas a write
+// stays blocked until much of the kernel's buffer, which may hold megabytes, is free.
+func Sent(c net.Conn) int64 {
+	s := NewSocket(c)
+	if s == nil {
+		return 0
+	}
+	stats, _ := s.Stats() // zero if there are none
+	return stats.Sent
+}
