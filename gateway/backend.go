@@ -86,18 +86,6 @@ func newBackend(source func(ctx context.Context) block.Getter, local *screen, o 
 	}, nil
 }
 
-// holder is a getter that can keep a DAG from being collected.
-type holder interface {
-	Hold(root cid.Cid) (release func())
-}
-
-// hold keeps the DAG below c in the local store until the request ends.
-func (b *backend) hold(ctx context.Context, c cid.Cid) {
-	if h, ok := b.screen.local.(holder); ok {
-		context.AfterFunc(ctx, h.Hold(c))
-	}
-}
-
 // IsCached answers only-if-cached. The target of a mutable path is unknown without the network, so such a path never
 // counts as cached.
 func (b *backend) IsCached(ctx context.Context, p path.Path) bool {
@@ -166,12 +154,10 @@ func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (ga
 		return md, nil, err
 	}
 
+	c := md.LastSegment.RootCid()
 	if f := fetchOf(ctx); f != nil && read {
 		f.limitListing()
-	}
-	c := md.LastSegment.RootCid()
-	if read {
-		b.hold(ctx, c)
+		f.hold(ctx, c)
 	}
 
 	otherCodec := c.Type() != cid.DagProtobuf && c.Type() != cid.Raw
@@ -187,15 +173,14 @@ func (b *backend) GetAll(ctx context.Context, p path.ImmutablePath) (gateway.Con
 	if err != nil {
 		return md, nil, blame(err)
 	}
-	if f := fetchOf(ctx); f != nil {
-		f.limitStream(false)
-	}
+	f := fetchOf(ctx)
+	f.limitStream(false)
 	if len(md.LastSegmentRemainder) > 0 {
 		return md, nil, blame(fmt.Errorf("archive %s: neither a file nor a directory", p))
 	}
-	b.hold(ctx, md.LastSegment.RootCid())
+	f.hold(ctx, md.LastSegment.RootCid())
 	n, err := b.reader.node(ctx, md.LastSegment.RootCid(), pathOf(p))
-	if err == nil && fetchOf(ctx).head { // boxo would archive all of it
+	if err == nil && f.head { // boxo would archive all of it
 		return md, files.NewBytesFile(nil), n.Close()
 	}
 	return md, n, blame(err)

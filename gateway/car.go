@@ -53,7 +53,7 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 	f.limitStream(true)
 	root := md.LastSegment.RootCid()
 	if err == nil {
-		b.hold(ctx, root)
+		f.hold(ctx, root)
 	}
 
 	// The two kinds that boxo writes. An error that remains here means a missing path.

@@ -8,32 +8,26 @@ import (
 	"time"
 )
 
-const (
-	// pausedAfter is how long a write may block before its request counts as paused.
-	pausedAfter = 2 * time.Second
-	// pausedMax limits the paused requests. Further ones keep their slots.
-	pausedMax = 256
-)
-
 // client writes a response at the pace of its reader, which may be a paused player or a slow link. A request occupies
-// one of the handler's slots only while the client reads. A paused request holds no blocks, so it costs other requests
-// nothing, and can resume whenever its client does.
+// one of the handler's slots only while the client reads (pause.go).
 type client struct {
 	http.ResponseWriter
-	slots, paused chan struct{}
-	done          <-chan struct{} // of the request
-	pauseMax      time.Duration
-	conn          lingerer // only for HTTP/1.0, where closing it may end the response; see promise
-	socket        *socket  // until the first write; nil unless the client speaks HTTP/1 through WrapListener
+	handler  *handler
+	done     <-chan struct{} // of the request
+	stopping <-chan struct{} // closed when the server shuts down; nil without Server
+	conn     net.Conn        // nil without Server
+	lingerer lingerer        // only for HTTP/1.0, where closing it may end the response; see promise
+	socket   *socket         // until the first write; nil unless the client speaks HTTP/1 through WrapListener
+	granted  time.Time       // when the write deadline was last extended
 
-	timer   *time.Timer
-	granted time.Time // when the write deadline was last extended
-
-	mu      sync.Mutex  // guards the following fields
-	rest    func() bool // releases the request's blocks, and reports whether it could release all
-	writing bool
-	resting bool
-	slot    bool
+	mu       sync.Mutex  // guards the following fields
+	timer    *time.Timer // runs during a write
+	fetch    *fetch      // nil on the fast path
+	writing  bool
+	slot     bool
+	reserved int64     // bytes of pausedSizeMax, from the first pause to the end
+	sent     int64     // bytes that had left the kernel at the last look
+	active   time.Time // when a write last began, or was seen to advance
 }
 
 // A lingerer is a TCP connection, with or without a socket around it.
@@ -46,60 +40,50 @@ func (h *handler) enter(w http.ResponseWriter, r *http.Request) (c *client, ok b
 	default:
 		return nil, false
 	}
-	c = &client{ResponseWriter: w, slots: h.slots, paused: h.paused, done: r.Context().Done(), pauseMax: h.options.PauseMax, slot: true}
+	c = &client{ResponseWriter: w, handler: h, done: r.Context().Done(), slot: true}
+	c.stopping, _ = r.Context().Value(stoppingKey{}).(chan struct{})
 
-	conn := r.Context().Value(connKey{})
+	c.conn, _ = r.Context().Value(connKey{}).(net.Conn)
 	if r.ProtoMajor == 1 {
-		c.socket, _ = conn.(*socket)
+		c.socket, _ = c.conn.(*socket)
 	}
 	if !r.ProtoAtLeast(1, 1) {
-		c.conn, _ = conn.(lingerer)
+		c.lingerer, _ = c.conn.(lingerer)
 	}
 	return c, true
 }
 
-// restsBy sets the function that releases the request's blocks during a pause. Without one, a paused request keeps its
-// slot.
-func (c *client) restsBy(rest func() bool) {
+// readsBy sets the fetch that rests during a pause.
+func (c *client) readsBy(f *fetch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.rest = rest
+	c.fetch = f
 }
 
-// leave releases the request's slot.
+// leave releases the request's slot, and its place among the paused ones.
 func (c *client) leave() {
-	if c.timer != nil {
-		c.timer.Stop()
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.reserved > 0 {
+		c.handler.paused.Release(c.reserved)
+	}
 	if c.slot {
-		c.slot = false
-		<-c.slots
+		<-c.handler.slots
 	}
 }
 
 // Write blocks until the client has read p or the write deadline passes. If that takes longer than pausedAfter, a timer
 // pauses the request, and Write must get a slot again before it returns.
 func (c *client) Write(p []byte) (int, error) {
-	if now := time.Now(); now.Sub(c.granted) > c.pauseMax/2 {
+	now := time.Now()
+	if pauseMax := c.handler.options.PauseMax; now.Sub(c.granted) > pauseMax/2 {
 		c.granted = now
-		extend(c.ResponseWriter, c.pauseMax)
+		extend(c.ResponseWriter, pauseMax)
 	}
 
-	c.mu.Lock()
-	c.writing = true
-	if c.timer == nil {
-		c.timer = time.AfterFunc(pausedAfter, c.pause)
-	} else {
-		c.timer.Reset(pausedAfter)
-	}
-	c.mu.Unlock()
-
-	n, err := c.send(p)
-	c.timer.Stop()
-	c.resume()
-	return n, err
+	c.beginWrite(now)
+	defer c.endWrite()
+	return c.send(p)
 }
 
 // send writes p. A first write that net/http cannot buffer leaves together with the header.
@@ -110,44 +94,6 @@ func (c *client) send(p []byte) (int, error) {
 		return c.ResponseWriter.Write(p)
 	}
 	return s.writeJoined(c.ResponseWriter, p)
-}
-
-// pause runs when a write has blocked for pausedAfter. It trades the request's slot for a place among the paused
-// requests, if one is free and the request can release its blocks.
-func (c *client) pause() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.writing || c.resting || c.rest == nil {
-		return
-	}
-	select {
-	case c.paused <- struct{}{}:
-	default:
-		return
-	}
-	if !c.rest() {
-		<-c.paused
-		return
-	}
-	c.resting, c.slot = true, false
-	<-c.slots
-}
-
-// resume waits for a slot again, if the request was paused.
-func (c *client) resume() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.writing = false
-	if !c.resting {
-		return
-	}
-	c.resting = false
-	<-c.paused
-	select {
-	case c.slots <- struct{}{}:
-		c.slot = true
-	case <-c.done:
-	}
 }
 
 // Flush implements http.Flusher.
@@ -164,7 +110,7 @@ func (c *client) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 // length as complete when the connection closes. Until it really is, the socket is therefore set to send a reset on
 // close, whatever causes that.
 func (c *client) promise(kept bool) {
-	if c.conn == nil {
+	if c.lingerer == nil {
 		return
 	}
 	if !kept && c.Header().Get("Content-Length") != "" {
@@ -174,7 +120,7 @@ func (c *client) promise(kept bool) {
 	if kept {
 		linger = -1
 	}
-	_ = c.conn.SetLinger(linger) // fails on a connection that is gone
+	_ = c.lingerer.SetLinger(linger) // fails on a connection that is gone
 }
 
 // connKey is the context key of a request's connection.

@@ -18,6 +18,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/content/nodecache"
 )
 
+// visitorHoldMax covers most responses. A hold keeps a whole DAG against eviction, with the leaves that are sent
+// already, so the pace of a stranger must not decide how long it lasts.
+const visitorHoldMax = 2 * time.Second
+
 // errStalled is the cause of a context that ended because a request went
 // without progress for too long.
 var errStalled = errors.New("no content within the time limit")
@@ -46,6 +50,7 @@ type fetch struct {
 	sizeMax   int64         // bytes that a stream may carry
 	listings  *atomic.Int64 // bytes of directory blocks, of all requests
 	nodes     *nodecache.Cache
+	holder    holder // the local getter, if it is one
 
 	mu      sync.Mutex // guards the following fields
 	bound   bound
@@ -59,7 +64,13 @@ type fetch struct {
 	streams streamer         // the source, if it is one; nil once a file was announced
 	aliases []alias          // the names that the request has resolved
 	listed  int64            // bytes, this request's part of listings
+	holds   []func()         // end its holds
 	ended   bool
+}
+
+// holder is a getter that can keep a DAG from being collected.
+type holder interface {
+	Hold(root cid.Cid) (release func())
 }
 
 // phaser is a getter, or an error of one, that can describe the current phase of its search.
@@ -96,6 +107,7 @@ func (h *handler) newFetch(r *http.Request) (*fetch, context.Context) {
 		listings:  &h.listed,
 		nodes:     h.backend.reader.nodes,
 	}
+	f.holder, _ = h.backend.screen.local.(holder)
 	f.timer = time.AfterFunc(f.timeout, f.stall)
 	return f, context.WithValue(ctx, fetchKey{}, f)
 }
@@ -163,16 +175,35 @@ func (f *fetch) sends(d *download) {
 	f.sending = d
 }
 
-// rest releases the blocks that are held for a paused client. It returns false for a CAR, whose blocks cannot be
-// released.
-func (f *fetch) rest() bool {
-	f.mu.Lock()
-	d, archive := f.sending, f.bound.archive
-	f.mu.Unlock()
-	if d != nil {
-		d.rest()
+// hold keeps the DAG below c in the local store until the client pauses, and for a visitor at most visitorHoldMax.
+// After that a block that was removed is fetched again.
+func (f *fetch) hold(ctx context.Context, c cid.Cid) {
+	if f.holder == nil {
+		return
 	}
-	return !archive
+	release := sync.OnceFunc(f.holder.Hold(c))
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.holds = append(f.holds, release)
+	if !FromOwner(ctx) {
+		limit := time.AfterFunc(visitorHoldMax, release)
+		f.holds = append(f.holds, func() { limit.Stop() })
+	}
+}
+
+// release ends the request's holds, and returns its share of listingsSizeMax.
+func (f *fetch) release() {
+	f.mu.Lock()
+	holds := f.holds
+	f.holds = nil
+	f.listings.Add(-f.listed)
+	f.listed = 0
+	f.mu.Unlock()
+
+	for _, end := range holds {
+		end()
+	}
 }
 
 // stream announces the file to the source, once both are known and the request is for the file's content. For a range
@@ -191,9 +222,9 @@ func (f *fetch) end() {
 	f.timer.Stop()
 	f.cancel(nil)
 	f.mu.Lock()
-	defer f.mu.Unlock()
 	f.ended = true
-	f.listings.Add(-f.listed)
+	f.mu.Unlock()
+	f.release()
 }
 
 // limitStream bounds a response that could repeat blocks without end: a CAR if blocks is true, or else a TAR.

@@ -32,6 +32,7 @@ import (
 	"github.com/ipfs/boxo/gateway"
 	"github.com/ipfs/boxo/gateway/assets"
 	boxopath "github.com/ipfs/boxo/path"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/block"
 )
@@ -65,7 +66,7 @@ const (
 //
 //	Phase() string                      // session: the wait to report on a timeout
 //	Stream(root cid.Cid, whole bool)    // session: receives the file being read
-//	Hold(root cid.Cid) (release func()) // local: holds a DAG until the response ends
+//	Hold(root cid.Cid) (release func()) // local: holds a DAG until the client pauses, for a visitor at most 2 s
 func New(source func(ctx context.Context) block.Getter, local block.Getter, o Options) (http.Handler, error) {
 	o = o.withDefaults()
 	hosts, err := newHosts(o)
@@ -104,7 +105,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 		full:      full,
 		trustless: trustless,
 		slots:     make(chan struct{}, o.ConcurrencyMax),
-		paused:    make(chan struct{}, pausedMax),
+		paused:    semaphore.NewWeighted(pausedSizeMax),
 	}), nil
 }
 
@@ -146,8 +147,8 @@ type handler struct {
 	full      routes
 	trustless routes
 	slots     chan struct{}
-	paused    chan struct{}
-	listed    atomic.Int64 // bytes of directory blocks of the listings in progress
+	paused    *semaphore.Weighted // bytes of memory
+	listed    atomic.Int64        // bytes of directory blocks of the listings in progress
 }
 
 // ServeHTTP first answers or refuses the requests that need no content, so that these take no slot. Any other request
@@ -244,7 +245,7 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	f, ctx := h.newFetch(ask)
 	defer f.end()
 	ctx = h.backend.WrapContextForRequest(ctx) // one session for all that is read
-	c.restsBy(f.rest)
+	c.readsBy(f)
 
 	out := &response{client: c, fetch: f, inPlace: from.inPlace, pages: h.pages.hash, buffers: &h.backend.buffers}
 	f.out = out

@@ -92,7 +92,6 @@ func (q *quick) serve(w *client, r *http.Request, from origin) bool {
 	}
 
 	maps.Copy(w.Header(), header)
-	w.restsBy(func() bool { return true }) // the file is small enough to keep during a pause
 	w.WriteHeader(http.StatusOK)
 	if r.Method != http.MethodHead {
 		_, _ = w.Write(f.data) // fails when the client is gone

@@ -17,9 +17,10 @@ const (
 	portsMax = 16
 )
 
-// Server returns a server for h, with the limits that a handler cannot set itself.
+// Server returns a server for h, with the limits that a handler cannot set itself. Its Shutdown does not wait for
+// the paused clients of a gateway.
 func Server(h http.Handler) *http.Server {
-	return &http.Server{
+	s := &http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       30 * time.Second, // nothing that is served has a request body
@@ -27,6 +28,8 @@ func Server(h http.Handler) *http.Server {
 		MaxHeaderBytes:    64 << 10,
 		ConnContext:       withConn,
 	}
+	announceStop(s)
+	return s
 }
 
 // Listen listens on addr, "host:port", or on the next free port, trying 16 in all. An empty host means loopback; to
