@@ -165,6 +165,9 @@ func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (ga
 		return md, nil, nil
 	}
 	n, err := b.reader.node(ctx, c, pathOf(p))
+	if _, isFile := n.(*download); isFile {
+		auditOf(ctx).stream(c)
+	}
 	return md, n, err
 }
 
@@ -179,6 +182,7 @@ func (b *backend) GetAll(ctx context.Context, p path.ImmutablePath) (gateway.Con
 		return md, nil, blame(fmt.Errorf("archive %s: neither a file nor a directory", p))
 	}
 	f.hold(ctx, md.LastSegment.RootCid())
+	auditOf(ctx).stream(md.LastSegment.RootCid())
 	n, err := b.reader.node(ctx, md.LastSegment.RootCid(), pathOf(p))
 	if err == nil && f.head { // boxo would archive all of it
 		return md, files.NewBytesFile(nil), n.Close()
@@ -229,6 +233,7 @@ func (b *backend) resolve(ctx context.Context, p path.ImmutablePath) (md gateway
 		}
 		return md, err
 	}
+	auditOf(ctx).reach(md.LastSegment.RootCid())
 	return md, b.screen.checkBlock(ctx, md.LastSegment.RootCid())
 }
 

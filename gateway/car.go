@@ -46,15 +46,17 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 		return gateway.ContentPathMetadata{}, nil, blame(err)
 	}
 
-	if f.head && err == nil {
-		return md, http.NoBody, nil
-	}
-
-	f.limitStream(true)
 	root := md.LastSegment.RootCid()
 	if err == nil {
+		if params.Scope != gateway.DagScopeBlock {
+			auditOf(ctx).stream(root)
+		}
+		if f.head {
+			return md, http.NoBody, nil
+		}
 		f.hold(ctx, root)
 	}
+	f.limitStream(true)
 
 	// The two kinds that boxo writes. An error that remains here means a missing path.
 	if err != nil || (params.Scope == gateway.DagScopeEntity && root.Type() == cid.DagProtobuf) {

@@ -13,7 +13,7 @@ import (
 type client struct {
 	http.ResponseWriter
 	handler  *handler
-	done     <-chan struct{} // of the request
+	request  *http.Request
 	stopping <-chan struct{} // closed when the server shuts down; nil without Server
 	conn     net.Conn        // nil without Server
 	lingerer lingerer        // only for HTTP/1.0, where closing it may end the response; see promise
@@ -40,7 +40,7 @@ func (h *handler) enter(w http.ResponseWriter, r *http.Request) (c *client, ok b
 	default:
 		return nil, false
 	}
-	c = &client{ResponseWriter: w, handler: h, done: r.Context().Done(), slot: true}
+	c = &client{ResponseWriter: w, handler: h, request: r, slot: true}
 	c.stopping, _ = r.Context().Value(stoppingKey{}).(chan struct{})
 
 	c.conn, _ = r.Context().Value(connKey{}).(net.Conn)
@@ -70,6 +70,13 @@ func (c *client) leave() {
 	if c.slot {
 		<-c.handler.slots
 	}
+}
+
+// WriteHeader sends the header of every answer that depends on content, so this is where private ones are marked.
+func (c *client) WriteHeader(status int) {
+	ctx := c.request.Context()
+	auditOf(ctx).seal(ctx, c.Header(), status)
+	c.ResponseWriter.WriteHeader(status)
 }
 
 // Write blocks until the client has read p or the write deadline passes. If that takes longer than pausedAfter, a timer

@@ -11,9 +11,10 @@
 //
 // The HTTP semantics are those of boxo's gateway, tested with the public conformance suite. This package adds
 // protection from DNS rebinding and forged requests (hosts.go, origin.go), time and block limits per request
-// (fetch.go), bounded read-ahead (files.go), few and large writes (body.go, socket.go), idle timeouts for slow clients
-// (client.go), RFC 9110 ranges (ranges.go), denylists and restricted modes (screen.go), CARs of any DAG (car.go),
-// HTML pages (pages.go, listing.go), and a fast path for the most common request (quick.go).
+// (fetch.go), bounded read-ahead (files.go), few and large writes (body.go, socket.go), slow and paused clients
+// (client.go, pause.go), RFC 9110 ranges (ranges.go, filetype.go), rules for caches (caches.go, privacy.go), denylists
+// and restricted modes (screen.go), CARs of any DAG (car.go), HTML pages (pages.go, listing.go), and a fast path for the
+// most common request (quick.go).
 //
 // Sources: https://specs.ipfs.tech/http-gateways/ (path, subdomain, trustless, DNSLink, web-_redirects-file),
 // IPIP-402, 412, 523, 524, 548; RFC 9110.
@@ -205,6 +206,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h.open(w, r, from) {
 		return
 	}
+	r = withAudit(r, h.options.Privacy)
 	if err := h.backend.screen.checkRequest(r, from); err != nil {
 		h.fail(w, r, trouble{status: http.StatusGone, message: err.Error()})
 		return
@@ -253,6 +255,7 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	if out.status == 0 { // boxo wrote nothing, as for a HEAD, so WriteHeader has not adjusted the headers
 		out.retag()
 		out.limitCaching()
+		c.WriteHeader(http.StatusOK)
 	}
 
 	if out.incomplete() {

@@ -73,6 +73,10 @@ type Options struct {
 	// the blocks that the getter hides. Default: all blocks come from the getter.
 	Lend unixfs.Lender
 
+	// Privacy makes the owner's answers say "Cache-Control: no-store" if they may hold private content. Getters that
+	// use FromOwner need it. Default: no content is private.
+	Privacy Privacy
+
 	// Routing answers the paths below /routing/v1/, except at sites and subdomains. Default: they are not served.
 	Routing http.Handler
 

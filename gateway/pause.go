@@ -54,7 +54,7 @@ func (c *client) endWrite() {
 	select {
 	case c.handler.slots <- struct{}{}:
 		c.slot = true
-	case <-c.done:
+	case <-c.request.Context().Done():
 	}
 }
 

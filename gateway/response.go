@@ -86,7 +86,7 @@ func (w *response) WriteHeader(status int) {
 		w.outcome = isolate
 	default:
 		w.promise(false)
-		w.ResponseWriter.WriteHeader(status)
+		w.client.WriteHeader(status)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/routingapi"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/base/logs"
 	"github.com/p2pnode/p2pnode/internal/base/tracing"
@@ -38,6 +39,7 @@ func OpenGateway(n *node.Node, addr string, log *slog.Logger) (Endpoint, error) 
 func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, error) {
 	o.Names = n
 	o.Denylist = n
+	o.Privacy = adapter.Of(n)
 	o.LocalNetwork = !l.Addr().(*net.TCPAddr).IP.IsLoopback()
 	views := gatewayViews{owner: n, public: n.Public()}
 	source := func(ctx context.Context) block.Getter { return session{views.of(ctx).Session(ctx)} }
