@@ -178,11 +178,12 @@ rich-text:
 		-rich.loro "$(CURDIR)/$(RIVALS)/crdt" -rich.release "$(OLD)"
 
 # Web links at full size, as root on Linux. It needs 20 GiB of disk, and Debian's chromium, firefox-esr, curl, caddy,
-# nginx, wget, aria2, ffmpeg, unzip, 7zip and python3. Screenshots go to dist/web.
+# nginx, wget, aria2, ffmpeg, unzip, 7zip and python3. Screenshots go to dist/web. The gateway's recipes run with the
+# installed nginx, and with NGINX, the absolute path of one from 1.29.7 on, such as conda-forge's.
 .PHONY: web
 web:
 	$(GO) build -o dist/web/ ./cmd/p2pnode
-	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/weblinks -web.binary $(CURDIR)/dist/web/p2pnode -web.screenshots $(CURDIR)/dist/web
+	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/weblinks -web.binary $(CURDIR)/dist/web/p2pnode -web.screenshots $(CURDIR)/dist/web -web.nginx "$(NGINX)"
 
 # Browsers as peers: examples/browser, and Helia beside Kubo; as root on Linux. It needs 5 GiB of disk, npm, and Debian's chromium,
 # firefox-esr, curl and python3. Screenshots go to dist/browsers.
