@@ -36,6 +36,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/memsize"
 )
 
 // Limits that no option changes.
@@ -106,7 +107,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 		full:      full,
 		trustless: trustless,
 		slots:     make(chan struct{}, o.ConcurrencyMax),
-		paused:    semaphore.NewWeighted(pausedSizeMax),
+		paused:    semaphore.NewWeighted(memsize.Fit(pausedSizeMax)),
 	}), nil
 }
 
