@@ -86,7 +86,7 @@ func (v *versus) gateway(ctx context.Context) (err error) {
 	if err := os.Mkdir(root, 0o755); err != nil {
 		return err
 	}
-	web, err := startNginx(ctx, v.dir, root)
+	web, err := startFileServer(ctx, v.dir, root)
 	if errors.Is(err, errNoNginx) {
 		v.table.note("A column of the gateway is missing: %v.", err)
 	} else if err != nil {
@@ -99,6 +99,11 @@ func (v *versus) gateway(ctx context.Context) (err error) {
 		g := gatewayRun{v: v, w: w, nginx: web, path: filepath.Join(root, fmt.Sprint(i))}
 		if err := g.run(ctx); err != nil {
 			return fmt.Errorf("%s: %w", w.name, err)
+		}
+	}
+	if web != nil {
+		if err := v.behindProxy(ctx); err != nil {
+			return fmt.Errorf("behind nginx: %w", err)
 		}
 	}
 	v.table.note("Gateway: the load comes from the same machine, on 16 connections unless stated. From the repo: %s after %s of warming up. "+
@@ -182,7 +187,7 @@ func (g *gatewayRun) measureDaemon(ctx context.Context, s side, ours bool, sourc
 }
 
 func (g *gatewayRun) measureNginx(ctx context.Context) error {
-	if g.nginx == nil {
+	if g.nginx == nil || g.v.table.paired {
 		return nil
 	}
 	l := g.load(g.nginx.addr, "/"+filepath.Base(g.path))

@@ -18,15 +18,13 @@ const nginxName = "nginx"
 
 var errNoNginx = errors.New("nginx is not installed")
 
-// nginxConfig has the usual settings for static files. Its arguments are the folder for nginx's own files, the address
-// and the root. The user matters only if root runs the benchmark, whose files nobody else may read.
-//
-// Ranges do without sendfile: together with tcp_nopush, it makes every other one stall for 40 ms on loopback.
-const nginxConfig = `daemon off; user root; worker_processes auto; pid %[1]q; error_log stderr notice;
+// nginxConfig takes the file of nginx's process ID, further settings, the address, and the settings of the one location.
+// The user matters only if root runs the benchmark, whose files nobody else may read.
+const nginxConfig = `daemon off; user root; worker_processes auto; pid %q; error_log stderr notice;
 events {}
 http {
-	sendfile on; tcp_nopush on; access_log off; keepalive_requests 1000000000;
-	server { listen %[2]s; root %[3]q; location / { if ($http_range) { sendfile off; } } }
+	sendfile on; tcp_nopush on; access_log off; keepalive_requests 1000000000; %s
+	server { listen %s; location / { %s } }
 }
 `
 
@@ -36,8 +34,21 @@ type nginx struct {
 	addr string
 }
 
-// startNginx serves the files below root on loopback.
-func startNginx(ctx context.Context, dir, root string) (*nginx, error) {
+// startFileServer serves the files below root, with the usual settings. Ranges do without sendfile: together with
+// tcp_nopush, it makes every other one stall for 40 ms on loopback.
+func startFileServer(ctx context.Context, dir, root string) (*nginx, error) {
+	return startNginx(ctx, filepath.Join(dir, "files"), "", fmt.Sprintf("root %q; if ($http_range) { sendfile off; }", root))
+}
+
+// startProxy forwards to a gateway, with the settings of docs/guides/run-a-gateway.md.
+func startProxy(ctx context.Context, dir, gateway string) (*nginx, error) {
+	const location = `proxy_pass http://gateway; proxy_http_version 1.1; proxy_set_header Connection "";
+		proxy_set_header Host $http_host; proxy_set_header X-Forwarded-Proto $scheme; proxy_max_temp_file_size 0;`
+	return startNginx(ctx, filepath.Join(dir, "proxy"), "upstream gateway { server "+gateway+"; keepalive 32; }", location)
+}
+
+// startNginx listens on loopback. The paths of its own files begin with prefix.
+func startNginx(ctx context.Context, prefix, settings, location string) (*nginx, error) {
 	binary, err := exec.LookPath(nginxName)
 	if err != nil {
 		return nil, errNoNginx
@@ -49,8 +60,8 @@ func startNginx(ctx context.Context, dir, root string) (*nginx, error) {
 	addr := free.Addr().String()
 	free.Close()
 
-	config := filepath.Join(dir, "nginx.conf")
-	if err := os.WriteFile(config, fmt.Appendf(nil, nginxConfig, filepath.Join(dir, "nginx.pid"), addr, root), 0o644); err != nil {
+	config := prefix + ".conf"
+	if err := os.WriteFile(config, fmt.Appendf(nil, nginxConfig, prefix+".pid", settings, addr, location), 0o644); err != nil {
 		return nil, err
 	}
 	p, err := process.Start(ctx, process.Command{Path: binary, Args: []string{"-e", "stderr", "-c", config}})

@@ -43,11 +43,16 @@ func (s *site) remove() {
 }
 
 // cpu returns the seconds that the site's programs and their ended children have used.
-func (s *site) cpu() (seconds float64) {
+func (s *site) cpu() float64 {
 	if s.process == nil {
 		return s.pulled
 	}
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.process.Pid()))
+	return cpuSeconds(s.process.Pid())
+}
+
+// cpuSeconds returns the time that a process and its ended children have used, or 0 on other systems than Linux.
+func cpuSeconds(pid int) (seconds float64) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if fields := strings.Fields(string(text)); len(fields) > 17 {
 		for _, field := range fields[13:17] { // see proc_pid_stat(5)
 			ticks, _ := strconv.ParseFloat(field, 64)
