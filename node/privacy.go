@@ -18,6 +18,10 @@ var errMayBePrivate = errors.New("the DAG may have a private block")
 
 // IsPrivate reports whether a block is hidden from the public view.
 func (n adapterAPI) IsPrivate(ctx context.Context, c cid.Cid) bool {
+	if n.access.Empty() { // a block gets its label before it is fetched or stored
+		return false
+	}
+
 	// A cancelled read-ahead must not make a public block seem private.
 	ctx, call, err := n.life.Admit(context.WithoutCancel(ctx))
 	if err != nil {
