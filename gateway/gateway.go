@@ -11,15 +11,17 @@
 //
 // The HTTP semantics are those of boxo's gateway, tested with the public conformance suite. This package adds
 // protection from DNS rebinding and forged requests (hosts.go, origin.go), time and block limits per request
-// (fetch.go), bounded read-ahead (files.go), few and large writes (body.go, socket.go), idle timeouts for slow clients
-// (client.go), RFC 9110 ranges (ranges.go), denylists and restricted modes (screen.go), CARs of any DAG (car.go),
-// HTML pages (pages.go, listing.go), and a fast path for the most common request (quick.go).
+// (fetch.go), bounded read-ahead (files.go), few and large writes (body.go, socket.go), slow and paused clients
+// (client.go, pause.go), RFC 9110 ranges (ranges.go, filetype.go), rules for caches (caches.go, privacy.go), denylists
+// and restricted modes (screen.go), CARs of any DAG (car.go), HTML pages (pages.go, listing.go), and a fast path for the
+// most common request (quick.go).
 //
 // Sources: https://specs.ipfs.tech/http-gateways/ (path, subdomain, trustless, DNSLink, web-_redirects-file),
 // IPIP-402, 412, 523, 524, 548; RFC 9110.
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,8 +33,10 @@ import (
 	"github.com/ipfs/boxo/gateway"
 	"github.com/ipfs/boxo/gateway/assets"
 	boxopath "github.com/ipfs/boxo/path"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/memsize"
 )
 
 // Limits that no option changes.
@@ -64,7 +68,7 @@ const (
 //
 //	Phase() string                      // session: the wait to report on a timeout
 //	Stream(root cid.Cid, whole bool)    // session: receives the file being read
-//	Hold(root cid.Cid) (release func()) // local: holds a DAG until the response ends
+//	Hold(root cid.Cid) (release func()) // local: holds a DAG until the client pauses, for a visitor at most 2 s
 func New(source func(ctx context.Context) block.Getter, local block.Getter, o Options) (http.Handler, error) {
 	o = o.withDefaults()
 	hosts, err := newHosts(o)
@@ -103,7 +107,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 		full:      full,
 		trustless: trustless,
 		slots:     make(chan struct{}, o.ConcurrencyMax),
-		paused:    make(chan struct{}, pausedMax),
+		paused:    semaphore.NewWeighted(memsize.Fit(pausedSizeMax)),
 	}), nil
 }
 
@@ -145,8 +149,8 @@ type handler struct {
 	full      routes
 	trustless routes
 	slots     chan struct{}
-	paused    chan struct{}
-	listed    atomic.Int64 // bytes of directory blocks of the listings in progress
+	paused    *semaphore.Weighted // bytes of memory
+	listed    atomic.Int64        // bytes of directory blocks of the listings in progress
 }
 
 // ServeHTTP first answers or refuses the requests that need no content, so that these take no slot. Any other request
@@ -158,6 +162,10 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	r = withOwner(r, h.options) // before admit, which removes headers
 	from, ok := h.hosts.admit(r)
+	vary(header, "Accept") // it chooses the format, also of an error
+	if r.Header.Get("X-Forwarded-Host") != "" {
+		vary(header, "X-Forwarded-Host")
+	}
 	if !ok {
 		h.fail(w, r, trouble{status: http.StatusForbidden, message: "this gateway does not serve the requested host", host: askedHost(r)})
 		return
@@ -192,9 +200,6 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	if r.Header.Get("X-Forwarded-Host") != "" {
-		header.Add("Vary", "X-Forwarded-Host") // a cache must not store the answer under Host alone
-	}
 	if from.shared {
 		header.Set("Content-Security-Policy", sandbox)
 	}
@@ -202,6 +207,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h.open(w, r, from) {
 		return
 	}
+	r = withAudit(r, h.options.Privacy)
 	if err := h.backend.screen.checkRequest(r, from); err != nil {
 		h.fail(w, r, trouble{status: http.StatusGone, message: err.Error()})
 		return
@@ -242,7 +248,7 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	f, ctx := h.newFetch(ask)
 	defer f.end()
 	ctx = h.backend.WrapContextForRequest(ctx) // one session for all that is read
-	c.restsBy(f.rest)
+	c.readsBy(f)
 
 	out := &response{client: c, fetch: f, inPlace: from.inPlace, pages: h.pages.hash, buffers: &h.backend.buffers}
 	f.out = out
@@ -250,6 +256,7 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	if out.status == 0 { // boxo wrote nothing, as for a HEAD, so WriteHeader has not adjusted the headers
 		out.retag()
 		out.limitCaching()
+		c.WriteHeader(http.StatusOK)
 	}
 
 	if out.incomplete() {
@@ -262,7 +269,11 @@ func (h *handler) serve(c *client, r *http.Request, from origin) {
 	case sent:
 		c.promise(true)
 	case moved:
-		c.Header().Set("Location", keepQuery(c.Header().Get("Location"), r.URL.RawQuery))
+		location := c.Header().Get("Location")
+		if !strings.HasPrefix(location, "/") {
+			vary(c.Header(), "X-Forwarded-Proto") // it chooses the scheme of a subdomain
+		}
+		c.Header().Set("Location", keepQuery(location, r.URL.RawQuery))
 		c.WriteHeader(out.status)
 	case listed:
 		h.list(out, r.WithContext(ctx), r.URL.Path)
@@ -298,14 +309,19 @@ func (h *handler) hasRules(ctx context.Context, at string) bool {
 	return err == nil
 }
 
-// forBoxo returns a copy of r whose URL boxo may modify, and whose ETags of listings are in boxo's form.
+// forBoxo returns a copy of r that boxo may modify, in the spelling that boxo understands.
 func (h *handler) forBoxo(r *http.Request) *http.Request {
-	at := *r.URL
-	at.RawQuery = boxoQuery(at.RawQuery)
-	r = r.WithContext(r.Context())
-	r.URL = &at
+	r = r.Clone(r.Context())
+	r.URL.RawQuery = boxoQuery(r.URL.RawQuery)
+	r.Host = cmp.Or(r.Header.Get("X-Forwarded-Host"), r.Host) // or boxo redirects a forwarded subdomain to itself
+
+	if offersWrongPage(r) {
+		r.Header.Del("If-None-Match")
+	}
+	if onlyIfCached(r) {
+		r.Header.Set("Cache-Control", "only-if-cached")
+	}
 	if tags := r.Header.Get("If-None-Match"); strings.Contains(tags, h.pages.hash) {
-		r.Header = r.Header.Clone()
 		r.Header.Set("If-None-Match", strings.ReplaceAll(tags, h.pages.hash, assets.AssetHash))
 	}
 	return r
