@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/ipfs/boxo/blockservice"
 	"github.com/ipfs/boxo/blockstore"
 	"github.com/ipfs/boxo/files"
@@ -35,6 +36,7 @@ type backend struct {
 	service blockservice.BlockService
 	screen  *screen
 	names   namesys.NameSystem
+	types   *lru.Cache[typeKey, string]
 	buffers recycle.Pool // of responses
 	// over returns a backend that reads only from the given store.
 	over func(blockstore.Blockstore) (*gateway.BlocksBackend, error)
@@ -74,19 +76,14 @@ func newBackend(source func(ctx context.Context) block.Getter, local *screen, o 
 	if err != nil {
 		return nil, err
 	}
-	return &backend{BlocksBackend: online, reader: newReader(service, local), cache: cache, service: service, screen: local, names: names, over: over}, nil
-}
-
-// holder is a getter that can keep a DAG from being collected.
-type holder interface {
-	Hold(root cid.Cid) (release func())
-}
-
-// hold keeps the DAG below c in the local store until the request ends.
-func (b *backend) hold(ctx context.Context, c cid.Cid) {
-	if h, ok := b.screen.local.(holder); ok {
-		context.AfterFunc(ctx, h.Hold(c))
+	types, err := lru.New[typeKey, string](typesMax)
+	if err != nil {
+		return nil, err
 	}
+	return &backend{
+		BlocksBackend: online, reader: newReader(service, local), cache: cache, service: service,
+		screen: local, names: names, types: types, over: over,
+	}, nil
 }
 
 // IsCached answers only-if-cached. The target of a mutable path is unknown without the network, so such a path never
@@ -131,8 +128,8 @@ func (b *backend) Get(ctx context.Context, p path.ImmutablePath, ranges ...gatew
 		if err == nil && len(ranges) > 0 {
 			root := n.root // narrow drops it
 			err = n.narrow(ranges[0])
-			if n.start > 0 {
-				md.ContentType = typeWithoutStart(root)
+			if err == nil && ranges[0].From != 0 && ranges[0].From < size {
+				md.ContentType = b.typeOfRange(ctx, root)
 			}
 		}
 		if err != nil {
@@ -157,12 +154,10 @@ func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (ga
 		return md, nil, err
 	}
 
+	c := md.LastSegment.RootCid()
 	if f := fetchOf(ctx); f != nil && read {
 		f.limitListing()
-	}
-	c := md.LastSegment.RootCid()
-	if read {
-		b.hold(ctx, c)
+		f.hold(ctx, c)
 	}
 
 	otherCodec := c.Type() != cid.DagProtobuf && c.Type() != cid.Raw
@@ -170,6 +165,9 @@ func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (ga
 		return md, nil, nil
 	}
 	n, err := b.reader.node(ctx, c, pathOf(p))
+	if _, isFile := n.(*download); isFile {
+		auditOf(ctx).stream(c)
+	}
 	return md, n, err
 }
 
@@ -178,14 +176,17 @@ func (b *backend) GetAll(ctx context.Context, p path.ImmutablePath) (gateway.Con
 	if err != nil {
 		return md, nil, blame(err)
 	}
-	if f := fetchOf(ctx); f != nil {
-		f.limitStream(false)
-	}
+	f := fetchOf(ctx)
+	f.limitStream(false)
 	if len(md.LastSegmentRemainder) > 0 {
 		return md, nil, blame(fmt.Errorf("archive %s: neither a file nor a directory", p))
 	}
-	b.hold(ctx, md.LastSegment.RootCid())
+	f.hold(ctx, md.LastSegment.RootCid())
+	auditOf(ctx).stream(md.LastSegment.RootCid())
 	n, err := b.reader.node(ctx, md.LastSegment.RootCid(), pathOf(p))
+	if err == nil && f.head { // boxo would archive all of it
+		return md, files.NewBytesFile(nil), n.Close()
+	}
 	return md, n, blame(err)
 }
 
@@ -232,6 +233,7 @@ func (b *backend) resolve(ctx context.Context, p path.ImmutablePath) (md gateway
 		}
 		return md, err
 	}
+	auditOf(ctx).reach(md.LastSegment.RootCid())
 	return md, b.screen.checkBlock(ctx, md.LastSegment.RootCid())
 }
 

@@ -42,6 +42,14 @@ type Options struct {
 	// LAN-only names: those without a dot, or in .local, .internal and .home.arpa.
 	LocalNetwork bool
 
+	// Owners lists the IDs of the users whose requests may be [FromOwner]. Without [ProvesOwner], a list matches no
+	// client. Default: the user of this process and, if that is a service account, also root and the login accounts.
+	Owners []int
+
+	// PublicOnly makes no request [FromOwner]. Set it behind a proxy that runs as an owner, and without [ProvesOwner]
+	// behind any proxy on this machine.
+	PublicOnly bool
+
 	// LocalhostInPlace makes localhost serve files without a redirect. Only web pages, which need their own origin,
 	// are redirected to {cid}.ipfs.localhost. Default: every path is, as under Hosts.
 	LocalhostInPlace bool
@@ -57,6 +65,10 @@ type Options struct {
 	// and other formats get status 406, under every host name.
 	Trustless bool
 
+	// TrustlessHosts lists names under which, and below which, the gateway behaves as with Trustless. A name serves
+	// paths, or subdomains if it is in Hosts too. Default: none.
+	TrustlessHosts []string
+
 	// Serves reports whether a block may be served, such as node.Node.IsPublished. Other blocks count as missing,
 	// inline ones too. It implies NoFetch. Default: all may.
 	Serves func(context.Context, cid.Cid) (bool, error)
@@ -68,6 +80,10 @@ type Options struct {
 	// Lend reads the leaves of the local getter without hashing or allocating, such as node.Node.Lend. It must hide
 	// the blocks that the getter hides. Default: all blocks come from the getter.
 	Lend unixfs.Lender
+
+	// Privacy makes the owner's answers say "Cache-Control: no-store" if they may hold private content. Getters that
+	// use FromOwner need it. Default: no content is private.
+	Privacy Privacy
 
 	// Routing answers the paths below /routing/v1/, except at sites and subdomains. Default: they are not served.
 	Routing http.Handler

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"time"
 
 	"github.com/ipfs/go-cid"
 	ma "github.com/multiformats/go-multiaddr"
@@ -14,12 +15,23 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/routingapi"
 	"github.com/p2pnode/p2pnode/gateway"
+	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/base/logs"
 	"github.com/p2pnode/p2pnode/internal/base/tracing"
 	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/internal/net/provideraddr"
 	"github.com/p2pnode/p2pnode/node"
+)
+
+const (
+	// gatewayPauseMax lets a paused video resume. Left unset, it would shrink to the retrieval timeout.
+	gatewayPauseMax = 12 * time.Hour
+	// searchTime is the default retrieval timeout, within which the node gives up a futile search by itself.
+	searchTime = 30 * time.Second
+	// searchPause separates the searches for one block, since each may cost a DHT lookup.
+	searchPause = 5 * time.Second
 )
 
 // OpenGateway opens a gateway with the default settings.
@@ -38,9 +50,10 @@ func OpenGateway(n *node.Node, addr string, log *slog.Logger) (Endpoint, error) 
 func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, error) {
 	o.Names = n
 	o.Denylist = n
+	o.Privacy = adapter.Of(n)
 	o.LocalNetwork = !l.Addr().(*net.TCPAddr).IP.IsLoopback()
 	views := gatewayViews{owner: n, public: n.Public()}
-	source := func(ctx context.Context) block.Getter { return session{views.of(ctx).Session(ctx)} }
+	source := func(ctx context.Context) block.Getter { return session{views.of(ctx).Session(ctx), o.RetrievalTimeout} }
 	o.Lend = views.lend
 	h, err := gateway.New(source, views, o)
 	if err != nil {
@@ -51,15 +64,22 @@ func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, erro
 
 // openGateway opens the gateway that the configuration describes.
 func (d *Daemon) openGateway() error {
+	owners, err := d.config.GatewayOwnerIDs()
+	if err != nil {
+		return err
+	}
 	l, err := d.listenGateway()
 	if err != nil {
 		return err
 	}
+	d.warnOfUnprovenOwner(l)
+
 	domains := d.config.GatewaySubdomains
 	f, err := newGateway(d.node, l, d.withPolicy(gateway.Options{
 		Hosts:     domains,
 		PathHosts: d.config.GatewayHosts,
 		Sites:     d.config.GatewaySites,
+		Owners:    owners,
 		Logger:    d.log,
 		// An operator who has set domains expects the redirects that the specification of subdomain gateways asks for,
 		// on localhost as well.
@@ -88,9 +108,20 @@ func (d *Daemon) openGateway() error {
 	return nil
 }
 
-// withPolicy adds the settings that limit the gateway's content and its concurrency.
+// warnOfUnprovenOwner tells the operator if a gateway on l takes every local client for its owner.
+func (d *Daemon) warnOfUnprovenOwner(l net.Listener) {
+	if !gateway.ProvesOwner && len(d.config.GatewayOwners) == 0 && l.Addr().(*net.TCPAddr).IP.IsLoopback() {
+		d.log.Warn("on this system the gateway serves private content to every local user; behind a proxy or on a shared machine, set gateway_owners to none")
+	}
+}
+
+// withPolicy adds the settings that limit the gateway's content, its waits and its concurrency.
 func (d *Daemon) withPolicy(o gateway.Options) gateway.Options {
+	o.PublicOnly = d.config.GatewayPublicOnly()
 	o.Trustless = d.config.GatewayTrustless
+	o.TrustlessHosts = d.config.GatewayTrustlessHosts
+	o.RetrievalTimeout = d.config.RetrievalTimeout()
+	o.PauseMax = gatewayPauseMax
 	o.ConcurrencyMax = d.gatewayConcurrency()
 	switch d.config.GatewayMode {
 	case config.GatewayNoFetch:
@@ -170,7 +201,35 @@ func (v gatewayViews) Hold(root cid.Cid) (release func()) {
 }
 
 // session is a fetch for the gateway that can report its phase.
-type session struct{ *node.Session }
+type session struct {
+	*node.Session
+	timeout time.Duration // for a retrieval
+}
+
+// Get repeats a futile search if the timeout is above searchTime, which would otherwise not make a request wait longer.
+func (s session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	if s.timeout <= searchTime {
+		return s.Session.Get(ctx, c)
+	}
+
+	// The gateway's own timer rests while a client pauses, so it would not end the searches for blocks that lie ahead.
+	deadline := time.Now().Add(s.timeout)
+	for {
+		b, err := s.Session.Get(ctx, c)
+		if !errors.Is(err, block.ErrNotFound) || time.Now().After(deadline) {
+			return b, err
+		}
+		if !backoff.Sleep(ctx, searchPause) {
+			return b, err
+		}
+	}
+}
 
 // Phase returns the fetch's phase, for the gateway's error pages.
-func (s session) Phase() string { return s.Progress().Phase }
+func (s session) Phase() string {
+	phase := s.Progress().Phase
+	if phase == "idle" && s.timeout > searchTime { // between two searches
+		return "searching"
+	}
+	return phase
+}

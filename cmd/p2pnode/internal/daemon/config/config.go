@@ -69,12 +69,16 @@ type Config struct {
 	GatewayRouting    bool
 	API               string
 
-	GatewayTrustless   bool
-	GatewayConcurrency string
+	GatewayOwners           []string
+	GatewayTrustless        bool
+	GatewayTrustlessHosts   []string
+	GatewayRetrievalTimeout string
+	GatewayConcurrency      string
 
 	KuboAPI        string
 	KuboAPIAuth    string
 	KuboAPIOrigins []string
+	KuboAPIWebRTC  bool
 	KuboAPIAdd     []string
 
 	Denylists       []string
@@ -141,7 +145,10 @@ func (c *Config) Settings() []Setting {
 		{"gateway_subdomains", &c.GatewaySubdomains, []string(nil), "domains with wildcard DNS for a subdomain gateway, which gives each site its own origin: CID.ipfs.example.org", checkGatewayDomain},
 		{"gateway_sites", &c.GatewaySites, []string(nil), "domains whose DNSLink the gateway serves as a website; * for all", checkGatewayHost},
 		{"gateway_mode", &c.GatewayMode, GatewayFetch, "what the gateway serves: fetch for any content, no-fetch for blocks in the repo, pinned for pins and public shares", checkGatewayMode},
+		{"gateway_owners", &c.GatewayOwners, []string(nil), "users of this machine who get private content from the gateway; none serves only public content; if empty, the daemon's user and, if that is a service account, root and the login accounts", checkUser},
 		{"gateway_trustless", &c.GatewayTrustless, false, "serve only responses that clients can verify: blocks, CARs and IPNS records, but no files or sites", nil},
+		{"gateway_trustless_hosts", &c.GatewayTrustlessHosts, []string(nil), "host names that the gateway accepts, and under which it serves only verifiable responses, as with gateway_trustless", checkTrustlessHost},
+		{"gateway_retrieval_timeout", &c.GatewayRetrievalTimeout, "30s", "how long a gateway request may wait for its next content before it fails with 504; above 30s, a search that finds nothing is repeated until then", checkRetrievalTimeout},
 		{"gateway_concurrency", &c.GatewayConcurrency, "", "number of requests that the gateway runs at once, beyond which clients get 429; if empty, 128", checkCount},
 		{"gateway_routing", &c.GatewayRouting, false, "serve delegated routing (/routing/v1) on the gateway's port", nil},
 		{"web", &c.Web, Off, "host:port on which this daemon hosts the web links of other peers, behind a reverse proxy, or off", checkListen},
@@ -157,6 +164,7 @@ func (c *Config) Settings() []Setting {
 		{"kubo_api_auth", &c.KuboAPIAuth, "", "credential for Kubo's RPC API: bearer:TOKEN, basic:USER:PASSWORD, or file:PATH with one per line; required beyond loopback unless it is none", checkKuboAuth},
 		{"kubo_api_origins", &c.KuboAPIOrigins, []string(nil), "origins of web pages that may call Kubo's RPC API, such as https://app.example.org; * allows all", checkOrigin},
 		{"kubo_api_add", &c.KuboAPIAdd, []string(nil), "defaults for the options of add in Kubo's RPC API, such as cid-version=1", checkKuboAdd},
+		{"kubo_api_webrtc", &c.KuboAPIWebRTC, false, "list WebRTC-direct addresses in Kubo's RPC API, although ipfs-http-client fails on them; if unset, such an address in listen turns it on", nil},
 		{"metrics", &c.Metrics, Off, "host:port for Prometheus /metrics, /healthz and /readyz, or off", checkListen},
 		{"limit_up", &c.LimitUp, "0", "upload limit outside the local network, including relayed traffic, such as 2mbit or 1MB; 0 is unlimited", checkLimit},
 		{"limit_down", &c.LimitDown, "0", "download limit outside the local network, including relayed traffic; 0 is unlimited", checkLimit},
