@@ -6,7 +6,6 @@ import (
 	"io"
 	"mime"
 	"path"
-	"time"
 
 	"github.com/gabriel-vasile/mimetype"
 	"github.com/ipfs/boxo/gateway"
@@ -17,13 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-const (
-	// typesMax is how many files' types are remembered, so that a player's ranges read the first leaf only once.
-	typesMax = 2048
-	// startWaitMax is how long a range waits for the start of its file. Its own bytes have arrived by then, so a
-	// provider is connected.
-	startWaitMax = 5 * time.Second
-)
+// typesMax is how many files' types are remembered, so that a player's ranges read the first leaf only once.
+const typesMax = 2048
 
 // typeKey identifies a remembered type. The owner may have read a first leaf that is hidden from visitors.
 type typeKey struct {
@@ -43,8 +37,10 @@ func (b *backend) typeOfRange(ctx context.Context, root block.Block) string {
 		return known
 	}
 
-	f.timer.Reset(f.timeout) // the range's first bytes are progress
-	ctx, cancel := context.WithTimeout(ctx, min(startWaitMax, f.timeout/2))
+	// The start gets as long as any block, since the line may be slow. Its timeout must not end the request.
+	f.timer.Stop()
+	defer f.timer.Reset(f.timeout)
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	start, err := b.reader.start(ctx, root)
 	if err != nil { // the range is served all the same
