@@ -30,7 +30,7 @@ func (s *Session) Restrict(may func(peer.ID) bool) {
 	s.x.mu.Lock()
 	s.may = may
 	s.x.mu.Unlock()
-	s.askOnly(may)
+	s.askOnly(swap.Restrict{Session: s.id, May: may})
 }
 
 // Avoid keeps the session from asking the peers for which avoids is true. Unlike with Restrict, which it must not be
@@ -38,21 +38,22 @@ func (s *Session) Restrict(may func(peer.ID) bool) {
 // concurrent use and not block; call Reconsider when its answers change.
 func (s *Session) Avoid(avoids func(peer.ID) bool) {
 	isOutsider := s.x.o.Outsider
-	s.askOnly(func(p peer.ID) bool {
+	may := func(p peer.ID) bool {
 		if isOutsider != nil && isOutsider(p) {
 			return false
 		}
 		return !avoids(p)
-	})
+	}
+	s.askOnly(swap.Restrict{Session: s.id, May: may, Public: true})
 }
 
 // askOnly tells both machines which peers the session may ask.
-func (s *Session) askOnly(may func(peer.ID) bool) {
+func (s *Session) askOnly(e swap.Restrict) {
 	s.x.post(context.Background(), func(ctx context.Context, d *driver) {
 		if s.x.sessionOpen(s.id) { // otherwise nothing would free the state
-			d.restrictions[s.id] = may
-			d.stepSwarm(ctx, swarm.Restrict{ID: s.id, May: may})
-			d.stepSwap(ctx, swap.Restrict{Session: s.id, May: may})
+			d.restrictions[s.id] = e.May
+			d.stepSwarm(ctx, swarm.Restrict{ID: s.id, May: e.May})
+			d.stepSwap(ctx, e)
 		}
 	})
 }

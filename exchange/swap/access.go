@@ -39,6 +39,7 @@ func (m *Machine) mayServe(r *remote, c cid.Cid) bool {
 func (m *Machine) restrict(e Restrict) {
 	s := m.session(e.Session)
 	s.may = e.May
+	s.secret = e.May != nil && !e.Public
 	for _, r := range m.order {
 		m.reconsiderAsking(r, []*session{s})
 	}

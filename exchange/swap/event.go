@@ -121,6 +121,7 @@ type (
 	Restrict struct {
 		Session uint64
 		May     func(peer.ID) bool // nil permits all
+		Public  bool               // its CIDs are no secret, although it avoids some peers
 	}
 	// Reconsider means that Options.MayServe or a Restrict has new answers for these peers, or for
 	// any if there are none.

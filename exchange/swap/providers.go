@@ -79,7 +79,7 @@ func (m *Machine) maybeLookUp(w *want, open, fresh int) {
 // only the root of a file is provided.
 func (w *want) target() cid.Cid {
 	if w.search.lookups > 0 && len(w.search.providers) == 0 {
-		public := slices.IndexFunc(w.sessions, func(s *session) bool { return s.may == nil })
+		public := slices.IndexFunc(w.sessions, func(s *session) bool { return !s.secret })
 		return w.sessions[max(public, 0)].root // an unrestricted session must not publish another's root
 	}
 	return w.cid

@@ -26,6 +26,7 @@ type session struct {
 	id          uint64
 	root        cid.Cid            // a peer that has it probably has the rest
 	may         func(peer.ID) bool // see Restrict
+	secret      bool               // it is restricted, and not Public
 	wants       map[*want]struct{}
 	retry       []*want // to be asked for again
 	ready       []*want // to be asked for, oldest first, but for the urgent one
