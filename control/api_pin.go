@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"net/http"
 	"net/url"
 	"time"
@@ -28,17 +29,22 @@ type Pin struct {
 
 // Pin fetches the DAG below r and pins it.
 func (c *Client) Pin(ctx context.Context, r Ref, name string, progress func(Progress)) (Pin, error) {
-	return c.pin(ctx, "add", r, "name", name, progress)
+	return c.pin(ctx, "add", r, url.Values{"name": {name}}, progress)
+}
+
+// PinWithPrivate is like Pin, but also publishes all private content that the DAG links to.
+func (c *Client) PinWithPrivate(ctx context.Context, r Ref, name string, progress func(Progress)) (Pin, error) {
+	return c.pin(ctx, "add", r, url.Values{"name": {name}, "with-private": {"true"}}, progress)
 }
 
 // UpdatePin replaces the pin old with a pin of r, which keeps its name.
 func (c *Client) UpdatePin(ctx context.Context, old string, r Ref, progress func(Progress)) (Pin, error) {
-	return c.pin(ctx, "update", r, "old", old, progress)
+	return c.pin(ctx, "update", r, url.Values{"old": {old}}, progress)
 }
 
-func (c *Client) pin(ctx context.Context, verb string, r Ref, key, value string, progress func(Progress)) (Pin, error) {
+func (c *Client) pin(ctx context.Context, verb string, r Ref, params url.Values, progress func(Progress)) (Pin, error) {
 	q := r.query()
-	q.Set(key, value)
+	maps.Copy(q, params)
 	var p Pin
 	err := c.call(ctx, http.MethodPost, "pin/"+verb, q, on(kindProgress, progress), &p)
 	return p, err
@@ -64,13 +70,20 @@ func (c *Client) IsPinned(ctx context.Context, root string) (pinned bool, err er
 // pin fetches the DAG below ref and pins it.
 func (s *server) pin(ctx context.Context, r *request, ref unixfs.Path) (any, error) {
 	name := r.text("name")
-	root, err := s.pinner(r).Pin(ctx, ref, name, reportPin(r.out))
+	pinner := s.pinner(r)
+	if r.err != nil {
+		return nil, r.err
+	}
+	root, err := pinner.Pin(ctx, ref, name, reportPin(r.out))
 	return Pin{Cid: root.String(), Name: name}, err
 }
 
-// pinner keeps the owner of a name from publishing a share of this node by pointing at it.
+// pinner returns the view of the node that knows which private blocks a request may publish.
 func (s *server) pinner(r *request) *node.Node {
-	if r.text(paramResolved) == "true" {
+	switch {
+	case r.flag("with-private"):
+		return adapter.Of(s.node).Pinning(adapter.Unchecked)
+	case r.flag(paramResolved):
 		return adapter.Of(s.node).Pinning(adapter.ChosenByStranger)
 	}
 	return s.node
@@ -79,6 +92,7 @@ func (s *server) pinner(r *request) *node.Node {
 // updatePin is pin that replaces the pin in the parameter old.
 func (s *server) updatePin(ctx context.Context, r *request) (any, error) {
 	ref := r.path()
+	pinner := s.pinner(r)
 	old, err := cid.Decode(r.text("old"))
 	if err != nil {
 		r.fail("old", errors.New("use the CID of a pin"))
@@ -86,7 +100,7 @@ func (s *server) updatePin(ctx context.Context, r *request) (any, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	root, err := s.pinner(r).UpdatePin(ctx, old, ref, reportPin(r.out))
+	root, err := pinner.UpdatePin(ctx, old, ref, reportPin(r.out))
 	return Pin{Cid: root.String()}, err
 }
 

@@ -84,23 +84,44 @@ func (n *Node) checkImported(ctx context.Context, root cid.Cid, written *retain.
 	return n.checkLinks(ctx, root, func(c cid.Cid) bool { return n.store.Leased(written, c) })
 }
 
-// checkLinks fails with ErrPrivate unless mayPublish accepts each hidden block below root. The error names the first such
-// block of the walk, since its pin also publishes those below it.
+// checkLinks fails with ErrPrivate unless mayPublish accepts each hidden block below root.
+//
+// It goes level by level, because mayPublish may name a block to peers, who must not learn the links of a refused node.
+// It compares whole CIDs, because a forged link can hide a real one from a dag.Set.
 func (n *Node) checkLinks(ctx context.Context, root cid.Cid, mayPublish func(cid.Cid) bool) error {
 	if n.access.Empty() {
 		return nil
 	}
-	var hidden []cid.Cid
-	err := dag.Walker{Blocks: n.store, IsLeaf: n.files.IsLeaf}.Walk(ctx, root, func(node *dag.Node) error {
-		if node.State != dag.Inline && n.access.Hidden(ctx, node.Cid) {
-			hidden = append(hidden, node.Cid)
+	walker := dag.Walker{Blocks: n.store, IsLeaf: n.files.IsLeaf}
+	seen := cid.NewSet()
+	for level := []cid.Cid{root}; len(level) > 0; {
+		if err := n.checkLevel(ctx, level, mayPublish); err != nil {
+			return err
 		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
 
+		var next []cid.Cid
+		for _, c := range level {
+			node, err := walker.Load(ctx, c)
+			if err != nil {
+				return err
+			}
+			for _, link := range node.Links {
+				publicLeaf := link.Cid.Type() == cid.Raw && !n.access.Hidden(ctx, link.Cid)
+				if !publicLeaf && seen.Visit(link.Cid) {
+					next = append(next, link.Cid)
+				}
+			}
+		}
+		level = next
+	}
+	return nil
+}
+
+func (n *Node) checkLevel(ctx context.Context, level []cid.Cid, mayPublish func(cid.Cid) bool) error {
+	hidden := slices.DeleteFunc(slices.Clone(level), func(c cid.Cid) bool {
+		_, inline := block.Inline(c)
+		return inline || !n.access.Hidden(ctx, c)
+	})
 	for batch := range slices.Chunk(hidden, linkChecksMax) {
 		accepted := make([]bool, len(batch))
 		var checks sync.WaitGroup

@@ -2,8 +2,10 @@ package node_test
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -102,6 +104,78 @@ func TestForeignLinksPublishNoShare(t *testing.T) {
 		if got := isPublic(t, n, c); got != want {
 			t.Errorf("%s is public: got %t, want %t", c, got, want)
 		}
+	}
+}
+
+func recordOf(links ...cid.Cid) block.Block {
+	return must.Get(block.New(must.Get(json.Marshal(links)), block.Prefix{Codec: cid.DagJSON}))
+}
+
+func TestRestoredArchivePublishesNoShare(t *testing.T) {
+	t.Parallel()
+	old, backup := online(t, node.Options{Offline: true, Repo: t.TempDir()}), t.TempDir()
+	salary := addText(t, old, "salary", sharedAs("pay"))
+	must.Get(tryBackUp(t, old, backup))
+
+	// The first link ends like the share's CID, and leads nowhere.
+	forged := salary.Hash()
+	forged[2]++
+	inner := recordOf(salary)
+	root := recordOf(cid.NewCidV1(cid.Raw, forged), inner.Cid())
+	file := filepath.Join(t.TempDir(), "record.car")
+	must.Succeed(t, os.WriteFile(file, archiveOf(t, root.Cid(), root, inner).Bytes(), 0o600))
+
+	n := online(t, node.Options{Offline: true})
+	must.Get(n.Restore(t.Context(), []string{backup, file}, node.RestoreOptions{}))
+	if isPublic(t, n, salary) {
+		t.Error("the archive has published a share of the backup")
+	}
+
+	// The archive's private pin keeps the block of an ended share, but gives no right to it.
+	must.Get(old.Restore(t.Context(), []string{file}, node.RestoreOptions{}))
+	must.Succeed(t, old.Unshare(t.Context(), salary))
+	if err := errorOf(old.Pin(t.Context(), unixfs.Path{Root: inner.Cid()}, "", nil)); !errors.Is(err, node.ErrPrivate) {
+		t.Errorf("pin: got %v, want ErrPrivate", err)
+	}
+}
+
+func TestSharedFileIsNoRootOfItsShare(t *testing.T) {
+	t.Parallel()
+	n := online(t, node.Options{Offline: true})
+	record := recordOf(cidOfText(t, n, "salary"))
+	addTexts(t, n, sharedAs("mail"), "salary", string(record.RawData()))
+	if err := errorOf(n.Pin(t.Context(), unixfs.Path{Root: record.Cid()}, "", nil)); !errors.Is(err, node.ErrPrivate) {
+		t.Errorf("got %v, want ErrPrivate", err)
+	}
+}
+
+func TestPinTrustsOnlyAProvenIssuer(t *testing.T) {
+	t.Parallel()
+	ctx, o := t.Context(), node.Options{Repo: t.TempDir()}
+	n, ann, forger := online(t, o), online(t, node.Options{}), online(t, node.Options{})
+	receiveAsAnns := func(from *node.Node, texts ...string) unixfs.Path {
+		path := unixfs.Path{Root: addTexts(t, from, sharedAs("gift"), texts...)}
+		given := parsed(t, must.Get(from.Ticket(ctx, path.Root)))
+		given.Peer.ID = ann.ID()
+		must.Succeed(t, n.Connect(ctx, from.Addrs()[0]))
+		must.Get(n.OpenTicket(ctx, given.String()))
+		must.Succeed(t, n.ExportCAR(ctx, path, io.Discard))
+		for _, c := range family(t, from, path.Root) {
+			awaitStored(t, n, c)
+		}
+		return path
+	}
+	receiveAsAnns(ann, "unchanged", "secret")
+	second := receiveAsAnns(ann, "unchanged", "new")
+	must.Succeed(t, ann.Close())
+	bait := receiveAsAnns(forger, "secret")
+
+	must.Succeed(t, n.Close())
+	o.Offline = true
+	n = online(t, o)
+	must.Succeed(t, errorOf(n.Pin(ctx, second, "", nil)))
+	if err := errorOf(n.Pin(ctx, bait, "", nil)); !errors.Is(err, node.ErrPrivate) {
+		t.Errorf("got %v, want ErrPrivate", err)
 	}
 }
 

@@ -80,7 +80,7 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	}
 
 	target := backup.Target{Dir: n.dir, State: n.state, Collector: n.collector, Labels: n.access, Pins: n.pins, Docs: docs, Names: n.names,
-		Provide: n.provide, Receive: receive, CheckImported: n.checkImported}
+		Provide: n.provide, Receive: receive, CheckLinks: n.checkLinks}
 	res, err := target.Restore(ctx, paths, backup.Options{
 		Key: o.Key, Settings: o.Settings,
 		Pinned: func(p pin.Pin) {

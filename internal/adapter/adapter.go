@@ -53,6 +53,6 @@ const (
 	ChosenByOwner PinChoice = iota
 	// ChosenByStranger takes no private block. It is for a path that a name has led to.
 	ChosenByStranger
-	// Unchecked takes all of them. It is for a pin that stays private, or whose caller has just supplied every block.
+	// Unchecked takes all of them. The owner has asked for that, the pin stays private, or its caller has supplied every block.
 	Unchecked
 )

@@ -81,6 +81,9 @@ func (s *Set) Has(c cid.Cid) bool {
 	return ok
 }
 
+// HasNode reports whether the content of c was visited as a dag-pb node, and not only as a file's bytes.
+func (s *Set) HasNode(c cid.Cid) bool { return s.blocks[KeyOf(c)]&(asDagPB|asDagPBv0) != 0 }
+
 // Add adds a block without visiting it, so a walk still follows its links.
 func (s *Set) Add(k Key) { s.add(k, 0) }
 

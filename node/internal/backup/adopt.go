@@ -213,12 +213,17 @@ func (r *restore) adopt(ctx context.Context, s retain.Saved) error {
 // pinRest pins the roots that CAR files name, as an import would. Outdated roots, and blocks that nothing links
 // to, may have been shared by ticket or withdrawn: their pins are private.
 func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans []cid.Cid) error {
+	inFiles := new(dag.Set)
+	for _, c := range r.loose {
+		inFiles.Visit(c)
+	}
+
 	var pins []pin.Pin
 	for _, c := range r.named {
 		if r.lacksCopy(ctx, c) {
 			continue
 		}
-		err := r.CheckImported(ctx, c, r.lease)
+		err := r.CheckLinks(ctx, c, inFiles.Has)
 		if errors.Is(err, labels.ErrPrivate) {
 			r.skip("the public pin %s: %v", c, err) // the file's blocks get private pins, as orphans
 			continue

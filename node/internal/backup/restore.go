@@ -44,8 +44,8 @@ type Target struct {
 	Provide   func(context.Context, ...cid.Cid) error
 	// Receive adds the received tickets of another state.
 	Receive func(context.Context, ds.Read) error
-	// CheckImported fails with labels.ErrPrivate if a root reaches a private block that was not written under a lease.
-	CheckImported func(context.Context, cid.Cid, *retain.Lease) error
+	// CheckLinks fails with labels.ErrPrivate unless mayPublish accepts each private block below root.
+	CheckLinks func(ctx context.Context, root cid.Cid, mayPublish func(cid.Cid) bool) error
 }
 
 // Options of a restore. Both functions are required.

@@ -89,6 +89,7 @@ func (h *Holders) grant(ctx context.Context, p peer.ID, t *heldTicket) {
 		h.wakeFollowers()
 	}
 	h.mu.Unlock()
+	h.noteProof(p, t.scope)
 	h.revokeIfGone(p)
 	h.Reconsider(p)
 }

@@ -36,7 +36,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
@@ -83,7 +82,6 @@ type Holders struct {
 	heads    *reqresp.Protocol
 	receipts *reqresp.Protocol
 	vouches  *reqresp.Protocol
-	vouching *semaphore.Weighted // the running requests of vouches
 	began    time.Time
 	salt     string        // of decoys
 	meetings chan struct{} // a token for each running rendezvous
@@ -99,14 +97,15 @@ type Holders struct {
 	sessions map[*session]struct{}                // running fetches by ticket
 	stalled  map[*wait]struct{}                   // fetches that are reconnecting to their sources
 	sought   map[cid.Cid]int                      // running public reads of hidden blocks
-	news     chan struct{}                        // closed and replaced when a ticket ends, or its head or sources change
+	vouching map[peer.ID]*vouchQueue
+	news     chan struct{} // closed and replaced when a ticket ends, or its head or sources change
 }
 
 // Open reads the received tickets from the state.
 func Open(ctx context.Context, o Options) (*Holders, error) {
 	h := &Holders{o: o, began: time.Now(), salt: rand.Text(), meetings: make(chan struct{}, meetingsMax), ring: newKeyring(),
 		grants: make(map[peer.ID]map[labels.Scope]*holder), sessions: make(map[*session]struct{}),
-		stalled: make(map[*wait]struct{}), sought: make(map[cid.Cid]int), news: make(chan struct{})}
+		stalled: make(map[*wait]struct{}), sought: make(map[cid.Cid]int), vouching: make(map[peer.ID]*vouchQueue), news: make(chan struct{})}
 	h.proofs = &reqresp.Protocol{Life: o.Life, RequestSize: 1 + sha256.Size, AnswerSize: sha256.Size,
 		Timeout: proofTime, AnswersPerPeerMax: answersPerPeerMax}
 	h.heads = &reqresp.Protocol{Life: o.Life, RequestSize: headRequestSize, AnswerSize: headAnswerSize,
@@ -114,7 +113,6 @@ func Open(ctx context.Context, o Options) (*Holders, error) {
 	h.receipts = &reqresp.Protocol{Life: o.Life, RequestSize: receiptSize, AnswerSize: 1, Timeout: proofTime, AnswersPerPeerMax: receivedMax}
 	h.vouches = &reqresp.Protocol{Life: o.Life, RequestSize: vouchBatch * paddedCIDSize, AnswerSize: vouchBatch,
 		Timeout: proofTime, AnswersPerPeerMax: 2 * vouchesMax} // cancelled requests count until their resets arrive
-	h.vouching = semaphore.NewWeighted(vouchesMax)
 	if err := h.loadReceived(ctx); err != nil {
 		return nil, err
 	}

@@ -83,6 +83,8 @@ type ticketDAG struct {
 	consulted atomic.Pointer[consultation] // the last one, of a received ticket
 	heard     atomic.Pointer[time.Time]    // when the issuer of a received live ticket last gave its head
 	applied   atomic.Pointer[Receipt]      // see Holders.Applied
+
+	issuerUnproven atomic.Bool // the peer that a received ticket names has never proven it
 }
 
 // walkDAG lists the stored blocks of a ticket's DAG, unless an earlier walk found it complete. It reads no leaf,

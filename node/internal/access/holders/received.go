@@ -12,6 +12,7 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -35,6 +36,7 @@ type receivedRecord struct {
 	Ticket    string    `json:"ticket"`
 	Opened    time.Time `json:"opened"`
 	Withdrawn bool      `json:"withdrawn,omitempty"`
+	Unproven  bool      `json:"unproven,omitempty"` // see ticketDAG.issuerUnproven
 
 	Head namesys.Head `json:"head,omitzero"`
 }
@@ -62,6 +64,7 @@ func readReceived(ctx context.Context, state ds.Read) (tickets []*heldTicket, _ 
 		if given, err := ticket.Parse(r.Ticket); err == nil {
 			t := newHeldTicket(given, r.Opened)
 			t.withdrawn, t.head = r.Withdrawn, r.Head
+			t.dag.issuerUnproven.Store(r.Unproven)
 			tickets = append(tickets, t)
 		}
 	}
@@ -114,6 +117,9 @@ func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
 	if old != nil && old.scope == t.scope {
 		t.dag, t.head = old.dag, old.head
 	}
+	if old == nil || old.scope != t.scope || old.Peer.ID != t.Peer.ID {
+		t.dag.issuerUnproven.Store(true)
+	}
 	h.ring.put(t)
 	all := h.ring.received()
 	h.mu.Unlock()
@@ -127,6 +133,22 @@ func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
 	return nil
 }
 
+// noteProof records the first proof of a received ticket by its issuer. The fetch does not wait for the disk.
+func (h *Holders) noteProof(p peer.ID, s labels.Scope) {
+	current := func(r keyring) *heldTicket { return r.byScope[s] }
+	t := lookup(h, current)
+	if t == nil || t.Peer.ID != p || !t.dag.issuerUnproven.Swap(false) {
+		return
+	}
+	h.spawn(func(ctx context.Context) {
+		h.receiving.Lock()
+		defer h.receiving.Unlock()
+		if t := lookup(h, current); t != nil {
+			h.save(context.WithoutCancel(ctx), t)
+		}
+	})
+}
+
 // save writes the record of a ticket. A fetch needs no record, so a full or read-only disk does not stop it.
 func (h *Holders) save(ctx context.Context, t *heldTicket) {
 	if err := h.write(ctx, t); err != nil {
@@ -135,7 +157,7 @@ func (h *Holders) save(ctx context.Context, t *heldTicket) {
 }
 
 func (h *Holders) write(ctx context.Context, t *heldTicket) error {
-	value, err := json.Marshal(receivedRecord{Ticket: t.String(), Opened: t.since.UTC(), Withdrawn: t.withdrawn, Head: t.head})
+	value, err := json.Marshal(receivedRecord{Ticket: t.String(), Opened: t.since.UTC(), Withdrawn: t.withdrawn, Unproven: t.dag.issuerUnproven.Load(), Head: t.head})
 	if err != nil {
 		return err
 	}

@@ -33,11 +33,15 @@ func (h *Holders) HasPrivateSource(c cid.Cid) bool {
 
 // SourceOf returns the origin of a stored root. It may use the network until ctx ends.
 func (h *Holders) SourceOf(ctx context.Context, root cid.Cid) Source {
+	none := Source{Includes: func(cid.Cid) bool { return false }}
 	if !h.HasPrivateSource(root) {
-		return Source{Includes: func(cid.Cid) bool { return false }}
+		return none
 	}
 	if t := h.shareWith(ctx, root); t != nil {
 		h.walkDAG(ctx, t)
+		if !t.dag.blocks.Load().HasNode(root) { // a shared file may be a stranger's record, under another codec
+			return none
+		}
 		return Source{Includes: t.dag.has}
 	}
 
@@ -47,11 +51,8 @@ func (h *Holders) SourceOf(ctx context.Context, root cid.Cid) Source {
 		return other == label
 	}
 
-	// A ticket's block has another label if its bytes were here before. Its issuer must then show that it has them.
-	t := lookup(h, func(r keyring) *heldTicket { return cmp.Or(r.withRoot(root), r.byScope[label]) })
-	if t != nil {
-		sentByIssuer := h.issuerResends(ctx, t)
-		return Source{Includes: func(c cid.Cid) bool { return h.CameFrom(t.Peer.ID, c) || sentByIssuer(c) }}
+	if t := lookup(h, func(r keyring) *heldTicket { return cmp.Or(r.withRoot(root), r.byScope[label]) }); t != nil {
+		return Source{Includes: h.fromIssuer(ctx, t)}
 	}
 	if label != (labels.Scope{}) {
 		return Source{Includes: sameLabel}
@@ -62,6 +63,19 @@ func (h *Holders) SourceOf(ctx context.Context, root cid.Cid) Source {
 	}
 }
 
+// fromIssuer returns a test for the blocks that the issuer of a received ticket has. One whose bytes were here before has
+// another label. The issuer's ID then counts only if that peer has proven the ticket, since any ID can be written into one.
+func (h *Holders) fromIssuer(ctx context.Context, t *heldTicket) func(cid.Cid) bool {
+	resends := h.issuerResends(ctx, t)
+	return func(c cid.Cid) bool {
+		if label, _ := h.o.Labels.Scope(c); label == t.scope {
+			return true
+		}
+		has := h.CameFrom(t.Peer.ID, c) || resends(c)
+		return has && !t.dag.issuerUnproven.Load()
+	}
+}
+
 // issuerResends returns a function that has the issuer of a received ticket send a stored block again.
 func (h *Holders) issuerResends(ctx context.Context, t *heldTicket) (sent func(cid.Cid) bool) {
 	if h.net.Exchange == nil {
@@ -69,6 +83,7 @@ func (h *Holders) issuerResends(ctx context.Context, t *heldTicket) (sent func(c
 	}
 	session := h.net.Exchange.Session(ctx)
 	session.Restrict(func(p peer.ID) bool { return p == t.Peer.ID })
+	session.SearchBy(t.key)
 	greet := sync.OnceFunc(func() {
 		h.meetIssuer(t)
 		h.greet(ctx, t.Peer, t)
@@ -111,8 +126,8 @@ type LinkError struct {
 }
 
 func (e *LinkError) Error() string {
-	return fmt.Sprintf("it would publish %s, which belongs to %s, and no public source has sent those bytes; to publish them on purpose: p2pnode pin add %s",
-		e.block, e.origin, e.block)
+	return fmt.Sprintf("it would publish %s, which belongs to %s, and no public source has sent those bytes; "+
+		"to publish them on purpose: p2pnode pin add %s; to publish all private links of a root, pin it with --with-private", e.block, e.origin, e.block)
 }
 
 func (e *LinkError) Unwrap() []error { return []error{labels.ErrPrivate, block.ErrNotFound} }

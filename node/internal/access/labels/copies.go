@@ -67,11 +67,11 @@ func (l *Labels) AddPublicCopy(ctx context.Context, c cid.Cid) error {
 	if !labelled || l.HasPublicCopy(c) {
 		return nil
 	}
-	defer l.o.Changed(ctx, nil)
 
 	fromNoTicket := scope.isOwn() || scope == Withheld()
 	if fromNoTicket && !l.inUse(Scope{}) && !l.Ticketed(ctx, c) {
 		l.Reveal(c)
+		l.o.Changed(ctx, nil)
 		return l.Save(ctx)
 	}
 
@@ -85,6 +85,7 @@ func (l *Labels) AddPublicCopy(ctx context.Context, c cid.Cid) error {
 	if full {
 		return fmt.Errorf("%d private blocks have a public copy already", copiesMax)
 	}
+	l.o.Changed(ctx, nil)
 	return l.o.State.Put(ctx, copyKey(hash), nil)
 }
 

@@ -75,3 +75,9 @@ func (s Scope) isOwn() bool {
 func (l *Labels) Withhold(cids ...cid.Cid) {
 	l.replace(cids, Withheld(), Scope.isOwn)
 }
+
+// SetApart changes the label of blocks that Hide has labelled, and that a restore has found in a CAR file of no repo. A
+// stranger may have written it, so they must not count as added here. The labels reach the disk with Save.
+func (l *Labels) SetApart(cids ...cid.Cid) {
+	l.replace(cids, Scope{2}, Scope.isOwn) // like that of a forgotten ticket
+}

@@ -18,24 +18,33 @@ func pinCommand(a *app) *cobra.Command {
 
 func pinAddCommand(a *app) *cobra.Command {
 	var (
-		name    string
-		follow  bool
-		timeout time.Duration
+		name        string
+		follow      bool
+		withPrivate bool
+		timeout     time.Duration
 	)
 	cmd := &cobra.Command{
 		Use:   "add REF…",
 		Short: "Fetch content recursively and pin it",
 		Long: "Fetch all blocks of REF and pin them. Repeating an interrupted command fetches only the\n" +
 			"remainder: the repo keeps the received blocks for 7 days (see \"p2pnode downloads\").\n\n" +
+			"Pinned content is public. If REF is a share or lies in one, that part of it is published. A link\n" +
+			"to other private content makes the command fail, unless a peer sends those bytes in public.\n\n" +
 			"With --follow, REF is /ipns/NAME or a live ticket, and the daemon moves the pin to each new\n" +
 			"version. The content of a ticket stays private.",
 		Args:        cobra.MinimumNArgs(1),
 		Annotations: env.Writes(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
+			if follow && withPrivate {
+				return env.Usage("use either --follow or --with-private: a later version could link to any private content")
+			}
 			err := a.Each(ctx, args, func(ref string) error {
 				return a.pin(func(progress func(control.Progress)) (control.Pin, error) {
 					if follow {
 						return b.PinNewest(ctx, control.Ref{Ref: ref, Timeout: timeout}, name, progress)
+					}
+					if withPrivate {
+						return b.PinWithPrivate(ctx, control.Ref{Ref: ref, Timeout: timeout}, name, progress)
 					}
 					return b.Pin(ctx, control.Ref{Ref: ref, Timeout: timeout}, name, progress)
 				})
@@ -48,6 +57,7 @@ func pinAddCommand(a *app) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&name, "name", "", "name of the pin (default: an existing pin keeps its name)")
 	cmd.Flags().BoolVar(&follow, "follow", false, "keep the pin at the newest version of a name or live ticket")
+	cmd.Flags().BoolVar(&withPrivate, "with-private", false, "also publish all private content that REF links to")
 	env.TimeoutFlag(cmd.Flags(), &timeout)
 	return cmd
 }
