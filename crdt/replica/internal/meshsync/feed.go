@@ -89,7 +89,7 @@ func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	}
 	frame := news.Frame()
 	for _, p := range audience {
-		m.queueFrame(p, frame, from == "" && len(audience) <= syncer.FewMembers)
+		m.queueFrame(p.author, frame, from == "" && len(audience) <= syncer.FewMembers)
 	}
 	m.o.Counts.Announced.Add(1)
 }
@@ -97,23 +97,21 @@ func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 // notifyRemoved sends news without heads to a device that was just removed, if it is connected. The device then pulls,
 // and the refusal proves the removal to it.
 func (d *Doc) notifyRemoved(a commit.Author) {
-	s := &d.mesh.partners
-	s.mu.Lock()
-	p := s.all[a]
-	s.mu.Unlock()
-	if p != nil {
-		d.mesh.queueFrame(p, (&wire.News{Topic: wire.Topic(d.id)}).Frame(), false)
+	m := d.mesh
+	if m.o.Online() && redial.Connected(m.o.Host, roster.Peer(a)) {
+		m.queueFrame(a, (&wire.News{Topic: wire.Topic(d.id)}).Frame(), false)
 	}
 }
 
-// queueFrame queues a frame for a partner. With probe, a dead connection is found within seconds.
-func (m *Mesh) queueFrame(p *partner, frame []byte, probe bool) {
-	s, online := &m.partners, m.o.Online()
-	s.mu.Lock()
-	if !online || s.all[p.author] != p {
-		s.mu.Unlock()
+// queueFrame queues a frame for a device. It adds the partner if need be, since Run drops that of a removed device at
+// any moment. With probe, a dead connection is found within seconds.
+func (m *Mesh) queueFrame(to commit.Author, frame []byte, probe bool) {
+	if !m.o.Online() {
 		return
 	}
+	s := &m.partners
+	s.mu.Lock()
+	p := s.of(to)
 
 	// A full backlog drops the frame, and makes a comparison due that finds the lost news.
 	if len(p.feed.backlog) < backlogMax {

@@ -90,8 +90,16 @@ func (s *partners) restart() {
 // get returns the partner for a peer, which it adds if necessary, or nil for a key that no member can have. mu is held.
 func (s *partners) get(id peer.ID) *partner {
 	a, err := roster.Device(id)
-	if err == nil && s.all[a] == nil {
-		s.all[a] = &partner{id: id, author: a}
+	if err != nil {
+		return nil
+	}
+	return s.of(a)
+}
+
+// of is get for a device. mu is held.
+func (s *partners) of(a commit.Author) *partner {
+	if s.all[a] == nil {
+		s.all[a] = &partner{id: roster.Peer(a), author: a}
 		notify.Send(s.wake)
 	}
 	return s.all[a]

@@ -23,7 +23,7 @@ func (m *Mesh) offer(to commit.Author, frame []byte) bool {
 	free := p != nil && len(p.feed.backlog) < presenceBacklogMax
 	s.mu.Unlock()
 	if free {
-		m.queueFrame(p, frame, false)
+		m.queueFrame(to, frame, false)
 	}
 	return free
 }
