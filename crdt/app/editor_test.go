@@ -126,3 +126,17 @@ func TestMembersAndAttachments(t *testing.T) {
 	same(t, len(must(p.ann.Members(ctx))), 1)
 	same(t, must(p.bob.Read(ctx)).Value.Name, "")
 }
+
+func TestCopiedAttachmentDoesNotMergeIntoAMap(t *testing.T) {
+	type page struct{ File any }
+	ctx := patient(t)
+	p := newPair(t, func(v *page) { v.File = map[string]any{"title": "none yet"} })
+	blob := must(p.ann.Attach(ctx, strings.NewReader("content"), "a.txt"))
+	_, err := p.ann.Update(ctx, func(v *page) error {
+		v.File = map[string]any{"attachment": blob.Root.String(), "name": blob.Name, "size": blob.Size}
+		return nil
+	})
+	if !errors.Is(err, app.ErrValue) {
+		t.Errorf("an attachment without its key: %v", err)
+	}
+}

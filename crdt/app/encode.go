@@ -262,7 +262,7 @@ func (e *encoder) encodeIndirect(c *codec, base *docvalue.Node, v reflect.Value,
 			return n
 		}
 	}
-	if b, ok := docvalue.AttachmentIn(v.Interface()); ok && base.Type() != docvalue.Object {
+	if b, ok := docvalue.AttachmentIn(v.Interface()); ok && !base.MimicsAttachment() {
 		return docvalue.NewScalar(b)
 	}
 	dynamic, err := compile(v.Elem().Type(), c.tag)

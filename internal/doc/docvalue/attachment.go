@@ -56,6 +56,31 @@ func AttachmentIn(v any) (b commit.Blob, ok bool) {
 	return b, b.Root.Defined()
 }
 
+// MimicsAttachment reports whether a value is an ordinary object or map that has the JSON of an attachment.
+func (n *Node) MimicsAttachment() bool {
+	if _, ok := n.Peek("attachment").Scalar().(string); !ok {
+		return false
+	}
+	_, ok := AttachmentIn(n.PlainJSON())
+	return ok
+}
+
+// checkMimics refuses a value from JSON in which an attachment has become an ordinary object. That would print like the
+// original, and never open. One that the old value has in the same place stays.
+func checkMimics(old, v *Node) error {
+	unchanged := old.MimicsAttachment() && printed(v.PlainJSON()) == printed(old.PlainJSON())
+	if v.MimicsAttachment() && !unchanged {
+		return fmt.Errorf("%w: attachment %.80q cannot be copied as JSON, which omits its key; leave it out, "+
+			"save the file with p2pnode doc cat, and add it with p2pnode doc attach", ErrValue, v.Peek("name").Scalar())
+	}
+	for key, child := range v.PeekAll() {
+		if err := checkMimics(old.Peek(key), child); err != nil {
+			return fmt.Errorf("key %.80q: %w", key, err)
+		}
+	}
+	return nil
+}
+
 // WithKeys returns an edited copy in which each attachment has its key. A missing key is taken from the base, or from
 // another value of the copy. Without one the edit is refused, since no member could open the file. The same holds for a
 // new embed or format that names an attachment: only an ordinary value keeps the key and the content.

@@ -207,6 +207,13 @@ func (s Script) Apply(root *Node) (*Node, error) {
 
 // complete fills in the parts of a step that depend on the document: the types of an assigned value, or an open index.
 func (s Script) complete(step step, root *Node) (op Op, err error) {
+	if step.Value != nil {
+		old, _ := root.Find(step.Path...)
+		if err := checkMimics(old, step.Value); err != nil {
+			return op, fmt.Errorf("%s %s: %w", step.Action, Describe(step.Path), err)
+		}
+	}
+
 	switch op = step.Op; {
 	case op.Action == assign:
 		old, _ := root.Find(op.Path...)

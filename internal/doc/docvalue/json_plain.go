@@ -52,13 +52,18 @@ func (u Untyped) IsObject() bool {
 	return ok
 }
 
-// Like returns the value with the types of old. The JSON of an attachment anywhere in old stands for that attachment.
+// Like returns the value with the types of old. The JSON of an attachment anywhere in old stands for that attachment,
+// and that of any other is refused.
 func (u Untyped) Like(old *Node, tag Tag) (*Node, error) {
 	r := retyper{Decoder{Tag: tag}, make(map[string]*Node)}
 	for b := range old.Attachments() {
 		r.attachments[printed(b)] = NewScalar(b)
 	}
-	return r.decoder.node(r.retype(old, u.json))
+	v, err := r.decoder.node(r.retype(old, u.json))
+	if err != nil {
+		return nil, err
+	}
+	return v, checkMimics(old, v)
 }
 
 // A retyper turns parsed JSON in the plain form into the JSON form. It leaves malformed parts to the decoder.

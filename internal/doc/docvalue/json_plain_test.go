@@ -2,6 +2,7 @@ package docvalue
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 )
@@ -42,5 +43,35 @@ func TestParseValue(t *testing.T) {
 	long := "0." + strings.Repeat("0", 300) + "1e301"
 	if v, err := parseLike(nil, long); err != nil || v.Scalar() != 1.0 {
 		t.Errorf("1 in many digits becomes %v, %v", v, err)
+	}
+}
+
+func TestCopiedAttachmentBecomesNoMap(t *testing.T) {
+	const file = `{"attachment":"bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku","name":"a.txt","size":7}`
+	parsed, _ := parseJSON([]byte(file))
+	blob, _ := AttachmentIn(parsed)
+	blob.Key[0] = 1
+	earlierCopy, _ := Decoder{}.node(parsed)
+	root := New(Object).With("file", NewScalar(blob)).With("copy", earlierCopy).With("map", New(Object)).With("list", New(List))
+
+	for op, want := range map[string]error{
+		`"assign","path":"/new","value":FILE`:                   ErrValue,
+		`"assign","path":"/map","value":FILE`:                   ErrValue,
+		`"assign","path":"/new","value":{"a":{"b":FILE}}`:       ErrValue,
+		`"assign","path":"/new","value":[FILE]`:                 ErrValue,
+		`"assign","path":"/list","value":[{"value":FILE}]`:      ErrValue,
+		`"set","path":"/file","value":FILE`:                     ErrValue,
+		`"insert","path":"/list/","value":FILE`:                 ErrValue,
+		`"assign","path":"/","value":{"moved":FILE}`:            nil,
+		`"assign","path":"/copy","value":FILE`:                  nil,
+		`"assign","path":"/new","value":{"attachment":"a.txt"}`: nil,
+	} {
+		script, err := Decoder{Tag: 1}.Script([]byte(`[{"action":` + strings.ReplaceAll(op, "FILE", file) + `}]`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := script.Apply(root); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", op, err, want)
+		}
 	}
 }
