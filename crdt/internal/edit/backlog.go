@@ -23,6 +23,9 @@ type backlog struct {
 
 // Write opens the first commit of a backlog, and Seal opens the others. The caller has checked Writable.
 func (e *Editor) Write(b Backlog) error {
+	if err := e.checkReserved(b.Edits); err != nil {
+		return err
+	}
 	e.backlog = &backlog{Backlog: b}
 	return e.openBacklog(nil)
 }

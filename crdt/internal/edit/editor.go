@@ -18,6 +18,8 @@ type Editor struct {
 	doc     *core.Doc
 	open    *opened  // the commit that edits go into, or nil
 	backlog *backlog // the edits that need more commits than the open one, or nil
+
+	reserved []string // see Reserve
 }
 
 // NewEditor returns the one Editor of a document.
@@ -65,7 +67,7 @@ func (e *Editor) run(tx *Tx, f func() error) error {
 	if tx.Err != nil {
 		return fmt.Errorf("edit %s: %w", e.doc.ID, tx.Err)
 	}
-	return nil
+	return e.checkReserved(tx.Edits)
 }
 
 // Writable returns the reason why the author cannot edit, or nil.
