@@ -32,3 +32,6 @@ func (d *Doc) Break() {
 		d.state.core = new(crdt.Doc)
 	}
 }
+
+// Forge edits any part of the index.
+func (w *Workspace) Forge(ctx context.Context, f func(*crdt.Tx)) error { return w.editIndex(ctx, f) }

@@ -188,16 +188,16 @@ func (d *Doc) From(ctx context.Context) (id commit.ID, heads []commit.ID, ok boo
 // returns the new commit, or the last of several, once on disk. If there is nothing to undo,
 // the error is [crdt.ErrMissing].
 func (d *Doc) Undo(ctx context.Context) (commit.ID, error) {
-	return d.commitGenerated(ctx, (*crdt.Doc).Undo)
+	return d.commitGenerated(ctx, func(s *state) error { return s.asUser(s.core.Undo) })
 }
 
 // Redo reverts the last Undo: see [crdt.Doc.Redo].
 func (d *Doc) Redo(ctx context.Context) (commit.ID, error) {
-	return d.commitGenerated(ctx, (*crdt.Doc).Redo)
+	return d.commitGenerated(ctx, func(s *state) error { return s.asUser(s.core.Redo) })
 }
 
 // commitGenerated commits edits that the document generates itself, such as those of an undo.
-func (d *Doc) commitGenerated(ctx context.Context, f func(*crdt.Doc) error) (commit.ID, error) {
+func (d *Doc) commitGenerated(ctx context.Context, f func(*state) error) (commit.ID, error) {
 	if err := d.checkRemoved(); err != nil {
 		return commit.ID{}, err
 	}

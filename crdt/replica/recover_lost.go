@@ -95,7 +95,7 @@ func (d *Doc) reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 	}
 
 	if err == nil && len(w.Edits) > 0 { // under the key that the removals have made
-		_, err = d.commitGenerated(ctx, (*crdt.Doc).ReapplyEdits)
+		_, err = d.commitGenerated(ctx, func(s *state) error { return s.core.ReapplyEdits() })
 	}
 	if errors.Is(err, crdt.ErrLocked) && o.Key == nil {
 		err = fmt.Errorf("%w; the recovery key opens the lost work: p2pnode doc reapply %s --key-file FILE", err, d.id)

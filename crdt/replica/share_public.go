@@ -98,14 +98,14 @@ func (d *publicDoc) redeem(ctx context.Context, st *stream.Stream, from peer.ID,
 // role, but it does not restore a role that was revoked.
 func (d *publicDoc) claim(ctx context.Context, author commit.Author, secret [32]byte) error {
 	err := d.claimOffer(ctx, author, secret, func(o *store.Offer, used bool) error {
-		_, err := d.commitEdit(ctx, o, func(core *crdt.Doc) error {
+		_, err := d.commitEdit(ctx, o, func(s *state) error {
 			switch {
-			case core.Role(author) >= o.Role:
+			case s.core.Role(author) >= o.Role:
 				return errHasRole
 			case used:
 				return ErrRedeemed
 			}
-			return core.Update(func(tx *crdt.Tx) error { tx.Grant(author, o.Role); return nil })
+			return s.core.Update(func(tx *crdt.Tx) error { tx.Grant(author, o.Role); return nil })
 		})
 		return err
 	})

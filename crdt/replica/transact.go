@@ -22,7 +22,7 @@ func (d *Doc) Transact(ctx context.Context, origin string, f func(tx *crdt.Tx, p
 		return nil, fmt.Errorf("edit %s: the function is nil", d.id)
 	}
 	return d.transact(ctx, origin, func(s *state) error {
-		return s.core.Transact(func(tx *crdt.Tx) error {
+		edit := func(tx *crdt.Tx) error {
 			if err := d.editor.Run(s, func() error { return f(tx, s.steps) }); err != nil {
 				return err
 			}
@@ -30,13 +30,16 @@ func (d *Doc) Transact(ctx context.Context, origin string, f func(tx *crdt.Tx, p
 				return fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
 			}
 			return nil
-		})
+		}
+		return s.asUser(func() error { return s.core.Transact(edit) })
 	})
 }
 
 // Revert undoes chosen commits of this node: see [crdt.Doc.Revert]. Otherwise it is like Transact.
 func (d *Doc) Revert(ctx context.Context, origin string, commits ...commit.ID) ([]commit.ID, error) {
-	return d.transact(ctx, origin, func(s *state) error { return s.core.Revert(commits...) })
+	return d.transact(ctx, origin, func(s *state) error {
+		return s.asUser(func() error { return s.core.Revert(commits...) })
+	})
 }
 
 func (d *Doc) transact(ctx context.Context, origin string, edit func(*state) error) ([]commit.ID, error) {

@@ -137,7 +137,7 @@ func (d *Doc) edit(ctx context.Context, mode commitMode, f func(*crdt.Tx) error)
 
 		// An error from inside Update discards the edits, so this is the last moment at which the call can be
 		// cancelled.
-		err := s.core.Update(func(tx *crdt.Tx) error {
+		edit := func(tx *crdt.Tx) error {
 			if err := d.editor.Run(s, func() error { return f(tx) }); err != nil {
 				return err
 			}
@@ -145,7 +145,8 @@ func (d *Doc) edit(ctx context.Context, mode commitMode, f func(*crdt.Tx) error)
 				return fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
 			}
 			return nil
-		})
+		}
+		err := s.asUser(func() error { return s.core.Update(edit) })
 		if err != nil {
 			return err
 		}
@@ -225,14 +226,14 @@ func (d *Doc) merge(ctx context.Context) error {
 
 // commitEdit runs edit in a writeInTurn, and returns its last commit. If there is one, offer, which may be nil, is
 // written with it. The caller holds the turn.
-func (d *Doc) commitEdit(ctx context.Context, offer *store.Offer, edit func(*crdt.Doc) error) (commit.ID, error) {
+func (d *Doc) commitEdit(ctx context.Context, offer *store.Offer, edit func(*state) error) (commit.ID, error) {
 	var id commit.ID
 	var refused error
 	_, err := d.writeInTurn(ctx, func(c *change) (err error) {
 		if err := c.prepareEdit(); err != nil {
 			return err
 		}
-		refused = edit(c.state.core)
+		refused = edit(c.state)
 		if refused != nil {
 			return nil // the pending edits of others must still be written
 		}

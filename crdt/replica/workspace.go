@@ -97,7 +97,7 @@ func (r *Replica) Workspaces(ctx context.Context) (list []*Workspace, _ error) {
 func (d *Doc) IsWorkspace() bool { return d.indexed() != nil }
 
 // Index returns the document that stands for the workspace. Its ID, name, tickets, roles and keepers are the
-// workspace's, and [Replica.Recover] takes it. Leave the keys "docs" and "kept" of its content alone.
+// workspace's, and [Replica.Recover] takes it. An edit of its keys "docs" and "kept" fails with [crdt.ErrReserved].
 func (w *Workspace) Index() *Doc {
 	if w.index == nil { // a zero Workspace
 		return new(Doc)
@@ -123,12 +123,14 @@ func (w *Workspace) call(ctx context.Context, action string, f func(context.Cont
 
 // listing returns the content of the index.
 func (w *Workspace) listing(ctx context.Context) (*workspace.Listing, error) {
-	return query(ctx, w.index.Doc, func(s *state) *workspace.Listing {
-		if s.inSpace.listing == nil {
-			s.inSpace.listing = workspace.ListingOf(s.core)
-		}
-		return s.inSpace.listing
-	})
+	return query(ctx, w.index.Doc, (*state).listing)
+}
+
+func (s *state) listing() *workspace.Listing {
+	if s.inSpace.listing == nil {
+		s.inSpace.listing = workspace.ListingOf(s.core)
+	}
+	return s.inSpace.listing
 }
 
 // WorkspaceDoc names a document of a workspace.
@@ -227,7 +229,14 @@ func (w *Workspace) withName(ctx context.Context, action, name string, f func(co
 }
 
 func (w *Workspace) list(ctx context.Context, id commit.ID, name string) error {
-	_, err := w.index.Update(ctx, func(tx *crdt.Tx) error { workspace.List(tx, id, name); return nil })
+	return w.editIndex(ctx, func(tx *crdt.Tx) { workspace.List(tx, id, name) })
+}
+
+// editIndex makes an edit that state.asUser would refuse.
+func (w *Workspace) editIndex(ctx context.Context, f func(*crdt.Tx)) error {
+	_, err := w.index.transact(ctx, "", func(s *state) error {
+		return s.core.Transact(func(tx *crdt.Tx) error { f(tx); return nil })
+	})
 	return err
 }
 
@@ -312,8 +321,7 @@ func (w *Workspace) Unlist(ctx context.Context, nameOrID string) error {
 		if w.local(ctx, id) != nil {
 			return fmt.Errorf("this device has the document, and only a lost one can be unlisted: %w", ErrName)
 		}
-		_, err = w.index.Update(ctx, func(tx *crdt.Tx) error { workspace.Unlist(tx, id); return nil })
-		return err
+		return w.editIndex(ctx, func(tx *crdt.Tx) { workspace.Unlist(tx, id) })
 	})
 }
 

@@ -169,7 +169,7 @@ func TestWorkspaceFindsAnUnlistedDocumentAfterARestart(t *testing.T) {
 		options := replica.Options{Key: keyOf(1), Store: o.ann.quit()}
 
 		stopped := &person{l: o.lab, Replica: must.Get(replica.Open(o.ctx, options))}
-		edit(t, stopped.acme().Index(), func(tx *crdt.Tx) { tx.Map("docs").Remove(notes.ID().String()) })
+		stopped.forge(func(tx *crdt.Tx) { tx.Map("docs").Remove(notes.ID().String()) })
 		stopped.Close()
 
 		ann := &person{l: o.lab, Replica: must.Get(replica.Open(o.ctx, options))}

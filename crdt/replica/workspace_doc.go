@@ -30,8 +30,6 @@ type place struct {
 	settled    atomic.Pointer[workspace.Team] // the team whose members the document is known to have, or nil
 	granted    atomic.Bool                    // this device has a role
 	amendments int
-
-	name string // the last one in the index; guarded by the space's naming instead
 }
 
 // spaceState is the part of a loaded document that concerns its workspace.
@@ -41,6 +39,14 @@ type spaceState struct {
 	end     uint64 // of the log at that time
 	review  *workspace.Review
 	listing *workspace.Listing
+}
+
+// asUser runs an edit that is not a workspace's own, and so must leave the list of an index alone.
+func (s *state) asUser(edit func() error) error {
+	if s.inSpace.kind != workspace.Index {
+		return edit()
+	}
+	return s.core.Reserve(workspace.Keys(), edit)
 }
 
 // touch loads the document, which thereby takes its place.

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -118,8 +120,8 @@ func (w *Workspace) tendPass(ctx context.Context) error {
 	return cmp.Or(w.tendAll(ctx, SettleOptions{}), err)
 }
 
-// relist enters the documents that are here and that the index lacks, under their last names. A crash may have
-// interrupted Create, a removal may have voided the entry, or a writer may have deleted it.
+// relist enters the documents that are here and whose entries or names the index lacks, under their last names. A crash
+// may have interrupted Create, a removal may have voided the entry, or a writer may have deleted it.
 func (w *Workspace) relist(ctx context.Context) error {
 	sp := w.space
 	if err := sp.naming.Take(ctx); err != nil {
@@ -131,10 +133,25 @@ func (w *Workspace) relist(ctx context.Context) error {
 		return err
 	}
 
-	for _, d := range sp.all() {
-		if l.Has(d.id) {
-			d.place.name = l.Names[d.id]
-		} else if err := w.list(ctx, d.id, d.place.name); err != nil {
+	nameless := slices.DeleteFunc(sp.all(), func(d *privateDoc) bool { return l.Names[d.id] != "" })
+	if len(nameless) == 0 {
+		return nil
+	}
+	err = w.index.useSealed(ctx, func(s *state) error {
+		l = s.listing() // a name that has just arrived must not be entered again
+		return sp.past.Read(s.core, s.blocks, store.IDs(s.tip.Heads))
+	})
+	if err != nil {
+		return err
+	}
+
+	for _, d := range nameless {
+		name := sp.past.Of(d.id)
+		lostName := name != "" && l.Names[d.id] == ""
+		if l.Has(d.id) && !lostName {
+			continue
+		}
+		if err := w.list(ctx, d.id, name); err != nil {
 			return err
 		}
 	}

@@ -45,7 +45,7 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 		me, _ := w.space.team.Load().Members.Find(w.index.replica.author)
 		isReader := me.Role == commit.Read && !me.Keeper
 		for _, d := range w.present(ctx, l) {
-			need, _, err := w.inspect(ctx, d, w.actor(l))
+			need, _, err := w.inspect(ctx, d, w.actor(ctx, l))
 			if err != nil {
 				need = NeedFetch
 			}
@@ -189,7 +189,7 @@ func (d *Doc) keepWork(ctx context.Context, who commit.Author, oneDevice bool) e
 		more, _ := query(ctx, doc.Doc, func(s *state) []workspace.Work { return workspace.WorkOf(s.core, leaving) })
 		work = append(work, more...) // a damaged document has none
 	}
-	_, err = d.Transact(ctx, "", func(tx *crdt.Tx, _ []Step) error { l.Keep(tx, leaving, work); return nil })
+	err = w.editIndex(ctx, func(tx *crdt.Tx) { l.Keep(tx, leaving, work) })
 	if errors.Is(err, crdt.ErrLocked) || errors.Is(err, crdt.ErrFull) { // the member can cause these, and must not stay by them
 		d.replica.log.Warn("record the last edits of a member who leaves a workspace", "doc", d.id, "err", err)
 		return nil
@@ -198,9 +198,13 @@ func (d *Doc) keepWork(ctx context.Context, who commit.Author, oneDevice bool) e
 }
 
 // actor returns this device without the recovery key.
-func (w *Workspace) actor(l *workspace.Listing) workspace.Actor {
-	me := w.index.replica.author
-	return workspace.Actor{Device: me, Signer: me, Listing: l}
+func (w *Workspace) actor(ctx context.Context, l *workspace.Listing) workspace.Actor {
+	r := w.index.replica
+	dropped := func(doc, id commit.ID) bool {
+		has, _ := r.dropped.Has(ctx, doc, []commit.ID{id}) // after an error the document stays pending
+		return has
+	}
+	return workspace.Actor{Device: r.author, Signer: r.author, Listing: l, Dropped: dropped}
 }
 
 // inspect returns what a document needs, and whether the actor has an amendment for it. It loads no settled document.
@@ -238,7 +242,7 @@ func (w *Workspace) tend(ctx context.Context, d *privateDoc, o SettleOptions) er
 	if err != nil {
 		return err
 	}
-	by := w.actor(l)
+	by := w.actor(ctx, l)
 	by.Force = o.Force
 	follow := func(m *amending) error {
 		if team != w.space.team.Load() { // the next pass has the new one

@@ -38,6 +38,7 @@ type space struct {
 	team     atomic.Pointer[workspace.Team] // as the index on disk has it; set before handle, and never cleared
 	searched atomic.Bool                    // see Workspace.loadUnlisted
 	naming   lock.Mutex                     // held while a document is entered in the index
+	past     workspace.PastNames            // guarded by naming
 	fetching lock.Mutex                     // held while Run fetches documents, and while they are forgotten
 
 	mu       sync.Mutex // guards the following; no other lock is taken under it

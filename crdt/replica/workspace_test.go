@@ -238,7 +238,7 @@ func TestWorkspaceIgnoresForgedEntries(t *testing.T) {
 		diary := must.Get(o.ann.CreatePrivate(o.ctx, "diary", replica.PrivateOptions{Recovery: o.key.Card()}))
 		bait := must.Get(o.bob.CreatePrivate(o.ctx, "", replica.PrivateOptions{Recovery: o.key.Card(), Members: []commit.Grant{{Card: o.ann.Card(), Role: commit.Write}}}))
 		plan := o.bob.open("acme/plan").ID()
-		edit(t, o.bob.acme().Index(), func(tx *crdt.Tx) {
+		o.bob.forge(func(tx *crdt.Tx) {
 			docs := tx.Map("docs")
 			for name, id := range map[string]commit.ID{"diary": diary.ID(), "bait": bait.ID(), "lost": {1}} {
 				docs.Map(id.String()).Set("name", name)

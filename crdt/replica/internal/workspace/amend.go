@@ -14,6 +14,8 @@ type Actor struct {
 	Signer commit.Author
 	// Listing has the commits that a revocation waits for.
 	Listing *Listing
+	// Dropped, unless nil, reports whether this device has had a commit, and has compacted it.
+	Dropped func(doc, id commit.ID) bool
 	// Force waits for no such commit. The recovery key then waits for no amendment of the index either.
 	Force bool
 }
@@ -46,7 +48,7 @@ func (v *Review) Next(core *crdt.Doc, by Actor) (a crdt.Amendment, ok bool) {
 		return crdt.Amendment{Grants: []commit.Grant{t.stamp(signer.Card, resetPrefix)}}, recovers && by.Force
 	}
 	locked := lockedIn(core)
-	if !by.Force && v.lacksKept(core, by.Listing, locked) {
+	if !by.Force && v.lacksKept(core, by, locked) {
 		return a, false
 	}
 
@@ -101,13 +103,26 @@ func (v *Review) grantsBy(signer crdt.Device) (grants []commit.Grant) {
 }
 
 // lacksKept reports whether a revocation here would void a commit that the remover has kept.
-func (v *Review) lacksKept(core *crdt.Doc, l *Listing, locked []commit.ID) bool {
+func (v *Review) lacksKept(core *crdt.Doc, by Actor, locked []commit.ID) bool {
 	lacks := func(device commit.Author) bool {
-		id, ok := l.kept(core.ID(), device)
-		return ok && (!core.Has(id) || slices.Contains(locked, id))
+		id, ok := by.Listing.kept(core.ID(), device)
+		return ok && (!by.has(core, id) || slices.Contains(locked, id))
 	}
 	return slices.ContainsFunc(v.surplus, func(m crdt.Device) bool { return m.Role >= commit.Write && lacks(m.Card.Device) }) ||
 		slices.ContainsFunc(v.pending, func(x removal) bool { return lacks(x.card.Device) })
+}
+
+// has reports whether a kept commit is part of a document, be it in the history or in the base.
+func (by Actor) has(core *crdt.Doc, id commit.ID) bool {
+	switch {
+	case core.Has(id):
+		return true
+	case !core.Compacted():
+		return false
+	case by.Listing.precedesHorizon(core, id):
+		return true
+	}
+	return by.Dropped != nil && by.Dropped(core.ID(), id)
 }
 
 // hasValid reports whether one of the commits is an amendment that is not void.

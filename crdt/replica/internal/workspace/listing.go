@@ -16,11 +16,15 @@ import (
 //
 //	docs/ID/name      the document's name, if it has one
 //	kept/ID/DEVICE    the device's last commit in the document, as its remover had it
+//	kept/ID/COMMIT    the generation of that commit; release 0.5.0 enters none
 const (
 	keyDocs = "docs"
 	keyName = "name"
 	keyKept = "kept"
 )
+
+// Keys returns the keys of an index that only this package may edit.
+func Keys() []string { return []string{keyDocs, keyKept} }
 
 // Listing is the content of an index at one moment. It never changes.
 type Listing struct {
@@ -80,6 +84,17 @@ func (l *Listing) kept(doc commit.ID, device commit.Author) (commit.ID, bool) {
 	return parseID(text)
 }
 
+// precedesHorizon reports whether a kept commit is known to be older than all that follow the document's horizon.
+func (l *Listing) precedesHorizon(core *crdt.Doc, id commit.ID) bool {
+	kept, known := mapOf(l.last[core.ID().String()])[id.String()].(int64)
+	for _, gen := range core.Gens() {
+		if int64(gen) <= kept {
+			return false
+		}
+	}
+	return known
+}
+
 // List enters a document in an index. The name "" leaves its name as it is.
 func List(tx *crdt.Tx, doc commit.ID, name string) {
 	entry := tx.Map(keyDocs).Map(doc.String())
@@ -96,24 +111,25 @@ func Unlist(tx *crdt.Tx, doc commit.ID) { tx.Map(keyDocs).Remove(doc.String()) }
 // Work is a device's last commit in a document.
 type Work struct {
 	doc, last commit.ID
+	gen       uint64 // of last
 	device    commit.Author
 }
 
 // WorkOf returns the work in a document that the removal or demotion of some devices is to keep.
 func WorkOf(core *crdt.Doc, leaving roster.List) (list []Work) {
-	last := make(map[commit.Author]commit.ID)
+	last := make(map[commit.Author]Work)
 	locked := make(map[commit.ID]bool)
 	for _, id := range lockedIn(core) {
 		locked[id] = true
 	}
-	for id := range core.Gens() {
+	for id, gen := range core.Gens() {
 		if author, _ := core.AuthorOf(id); leaving.Has(author) && !locked[id] {
-			last[author] = id
+			last[author] = Work{core.ID(), id, gen, author}
 		}
 	}
 	for _, m := range leaving {
-		if id, ok := last[m.Card.Device]; ok {
-			list = append(list, Work{core.ID(), id, m.Card.Device})
+		if w, ok := last[m.Card.Device]; ok {
+			list = append(list, w)
 		}
 	}
 	return list
@@ -123,12 +139,17 @@ func WorkOf(core *crdt.Doc, leaving roster.List) (list []Work) {
 func (l *Listing) Keep(tx *crdt.Tx, leaving roster.List, work []Work) {
 	for doc, devices := range l.last {
 		for _, m := range leaving {
-			if device := m.Card.Device.String(); mapOf(devices)[device] != nil {
+			device := m.Card.Device.String()
+			last, _ := mapOf(devices)[device].(string)
+			if _, ok := parseID(last); ok {
+				tx.Map(keyKept).Map(doc).Remove(last)
 				tx.Map(keyKept).Map(doc).Remove(device)
 			}
 		}
 	}
 	for _, w := range work {
-		tx.Map(keyKept).Map(w.doc.String()).Set(w.device.String(), w.last.String())
+		entry := tx.Map(keyKept).Map(w.doc.String())
+		entry.Set(w.device.String(), w.last.String())
+		entry.Set(w.last.String(), int64(w.gen))
 	}
 }
