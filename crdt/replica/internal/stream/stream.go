@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -19,15 +20,19 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 const (
-	// IdleTimeout is how long a stream may carry nothing.
+	// IdleTimeout is how long a stream may carry nothing. A client waits longer while the peer sends on other streams.
 	IdleTimeout = 20 * time.Second
 	// Timeout is how long a pull may take. The commits received until then are kept, and the next pull continues from
 	// them.
 	Timeout = 5 * time.Minute
+	// pieceSize is how many bytes are written at once. On a slow line, a larger write would outlast IdleTimeout although it
+	// moves, and would keep the other streams of the connection silent.
+	pieceSize = 16 << 10
 )
 
 // ErrUnreachable means that no member of a document could be asked.
@@ -36,10 +41,10 @@ var ErrUnreachable = errors.New("no other member of the document is reachable")
 // Stream is a libp2p stream with an idle timeout and an overall deadline.
 type Stream struct {
 	network.Stream
-	reader    io.Reader   // of Stream
-	probe     func()      // closes the connection if it is dead; nil on the answering side
-	inTime    func() bool // cancels ReplyBusyIfLate, and reports whether that was in time; nil without it
-	End       time.Time   // the overall deadline
+	reader    io.Reader                  // of Stream
+	quiet     func(read <-chan struct{}) // see watchQuiet; nil on the answering side
+	inTime    func() bool                // cancels ReplyBusyIfLate, and reports whether that was in time; nil without it
+	End       time.Time                  // the overall deadline
 	BytesRead uint64
 	Stop      func() bool // detaches the stream from its context
 	Admitted  func() bool // reports whether the client of a private document still is a member; else nil
@@ -73,12 +78,25 @@ func (st *Stream) Read(b []byte) (int, error) {
 	if err := st.SetReadDeadline(st.deadline()); err != nil {
 		return 0, err
 	}
-	if st.probe != nil {
-		defer time.AfterFunc(redial.QuietTime, st.probe).Stop()
+	if st.quiet != nil {
+		read := make(chan struct{})
+		defer close(read)
+		defer time.AfterFunc(redial.QuietTime, func() { st.quiet(read) }).Stop()
 	}
 	n, err := st.reader.Read(b)
 	st.BytesRead += uint64(n)
 	return n, err
+}
+
+// watchQuiet runs while an answer is overdue, until read is closed. It closes a dead connection. While the peer's other
+// streams bring data it renews the idle timeout, since on a slow line the answer queues behind that data.
+func (st *Stream) watchQuiet(ctx context.Context, h host.Host, p peer.ID, read <-chan struct{}) {
+	redial.Probe(ctx, h, p)
+	for since := time.Now(); backoff.SleepUnless(read, redial.QuietTime); since = time.Now() {
+		if redial.HeardSince(h, p, since) {
+			_ = st.SetReadDeadline(st.deadline()) // the read reports a stream that has ended
+		}
+	}
 }
 
 func (st *Stream) Write(b []byte) (int, error) {
@@ -88,11 +106,18 @@ func (st *Stream) Write(b []byte) (int, error) {
 	return st.write(b)
 }
 
-func (st *Stream) write(b []byte) (int, error) {
-	if err := st.SetWriteDeadline(st.deadline()); err != nil {
-		return 0, err
+func (st *Stream) write(b []byte) (written int, _ error) {
+	for piece := range slices.Chunk(b, pieceSize) {
+		if err := st.SetWriteDeadline(st.deadline()); err != nil {
+			return written, err
+		}
+		n, err := st.Stream.Write(piece)
+		written += n
+		if err != nil {
+			return written, err
+		}
 	}
-	return st.Stream.Write(b)
+	return written, nil
 }
 
 // Rest reads the remainder of a request or an answer. It stops one byte after the limit most, so that decoding fails.
@@ -121,7 +146,8 @@ func Request(ctx context.Context, h host.Host, to peer.ID, id protocol.ID, reque
 		return nil, 0, err
 	}
 	st := New(ctx, s)
-	st.reader, st.probe = redial.Reader(h, s), func() { redial.Probe(ctx, h, to) }
+	st.reader = redial.Reader(h, s)
+	st.quiet = func(read <-chan struct{}) { st.watchQuiet(ctx, h, to, read) }
 	if _, err = st.Write(request); err == nil {
 		err = s.CloseWrite()
 	}
