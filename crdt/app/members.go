@@ -100,7 +100,7 @@ func (a *App) Withdraw(ctx context.Context, ticket string) error {
 	return a.docs.Withdraw(ctx, t)
 }
 
-// SetRole changes the role of the member with this ID.
+// SetRole changes the role of the member with this ID. A demotion waits for the member's edits as Remove does.
 func (d *Doc[T]) SetRole(ctx context.Context, member string, role Role) error {
 	who, err := parseMember(member)
 	if err == nil {
@@ -110,13 +110,19 @@ func (d *Doc[T]) SetRole(ctx context.Context, member string, role Role) error {
 }
 
 // Remove removes the member with this ID, with all devices. The member keeps the edits that it has received, and can
-// read no later one. The member's edits that this device has not received are lost. It needs a higher role than the
-// member's. It first fetches the member's attachments, for up to 30 seconds; [Doc.Revoke] returns those that did not
-// arrive.
+// read no later one. It needs a higher role than the member's. It first fetches the member's edits from the devices that
+// are online, as [replica.Doc.Remove] describes, and then the attachments. Other edits are lost: see [UnfetchedError] and
+// [Doc.Revoke].
 func (d *Doc[T]) Remove(ctx context.Context, member string) error {
-	_, err := d.Revoke(ctx, member, RevokeOptions{})
-	return err
+	return d.SetRole(ctx, member, commit.None)
 }
+
+// UnfetchedError means that a removal or demotion was made, but without all work that online members have.
+type UnfetchedError = replica.UnfetchedError
+
+// CatchUpProgress returns how far the running removals and demotions have fetched the members' edits: see
+// [replica.Replica.CatchUpProgress].
+func (a *App) CatchUpProgress() (done, total int) { return a.docs.CatchUpProgress() }
 
 // RevokeOptions are the terms of [Doc.Revoke].
 type RevokeOptions struct {
@@ -130,10 +136,13 @@ type Revoked struct {
 	// Unsynced means that no member or keeper was reached first, as during a pause. The member's work since the last sync
 	// is void.
 	Unsynced bool
+	// Unfetched lists the documents of which an online device has a version that did not arrive. The member's edits in
+	// those versions are void.
+	Unfetched []WorkspaceDoc
 }
 
 func revokedOf(r replica.Removal) Revoked {
-	return Revoked{deviceKeys(r.Invited), r.Missing, r.Unsynced}
+	return Revoked{deviceKeys(r.Invited), r.Missing, r.Unsynced, workspaceDocsOf(r.Unfetched)}
 }
 
 // Revoke is Remove with options and an outcome.

@@ -158,10 +158,14 @@ func workspaceDocOf(d replica.WorkspaceDoc) WorkspaceDoc { return WorkspaceDoc{d
 // Docs returns the documents, sorted by name and ID. Members that were apart may have given one name to several.
 func (w *Workspace) Docs(ctx context.Context) (docs []WorkspaceDoc, err error) {
 	list, err := w.space.Docs(ctx)
+	return workspaceDocsOf(list), err
+}
+
+func workspaceDocsOf(list []replica.WorkspaceDoc) (docs []WorkspaceDoc) {
 	for _, d := range list {
 		docs = append(docs, workspaceDocOf(d))
 	}
-	return docs, err
+	return docs
 }
 
 // Watch yields each document that is created, arrives or changes, open or not, until ctx ends. The workspace's own ID

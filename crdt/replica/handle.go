@@ -52,7 +52,8 @@ func (h handle) ChangeMembers(ctx context.Context, f func(*crdt.Doc, func(crdt.A
 }
 
 func (h handle) Expel(ctx context.Context, device commit.Author) error {
-	_, err := h.Remove(ctx, device, RemoveOptions{Device: true})
+	h.syncBriefly(ctx) // an index of devices holds no work of the user
+	_, err := h.remove(ctx, device, RemoveOptions{Device: true})
 	return err
 }
 
@@ -108,6 +109,11 @@ func (v view[D]) List() (list []D) {
 		}
 	}
 	return list
+}
+
+func (v view[D]) FetchWork(ctx context.Context, device commit.Author) error {
+	_, err := v.r.prepareUnlink(ctx, device)
+	return err
 }
 
 func (v view[D]) Ensure(ctx context.Context, id commit.ID, h store.History) (D, bool, error) {

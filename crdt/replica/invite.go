@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,15 +22,16 @@ var ErrCut = errors.New("the device was removed with a cut, and letting it write
 
 // InviteCard gives a device a role in a private document, and the keys to all its history. It needs no network: the
 // device can then get the document from any member or keeper, or from an export. The ticket locates the document, and
-// is of no use to another device. For a device that is a member already, InviteCard changes the role.
+// is of no use to another device. For a device that is a member already, InviteCard changes the role, as SetRole does.
 //
 // The error is [ErrPerson] if the card claims a member's person, [ErrCut] if the role would restore voided edits, and
 // [crdt.ErrRole] unless this device manages the document and has at least that role.
 func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role) (Ticket, error) {
-	if err := d.syncBeforeDemotion(ctx, card.Device, role); err != nil {
+	short, err := d.prepareDemotion(ctx, card.Device, role)
+	if err != nil {
 		return Ticket{}, err
 	}
-	return d.inviteWith(ctx, card.Device, func(m *amending) error {
+	ticket, err := d.inviteWith(ctx, card.Device, func(m *amending) error {
 		if err := checkRole(role); err != nil {
 			return fmt.Errorf("invite %s to %s: %w", card.Device, d.id, err)
 		}
@@ -42,6 +44,7 @@ func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role
 		}
 		return m.grant(commit.Grant{Card: card, Role: role})
 	})
+	return ticket, cmp.Or(err, unfetchedError(short.unfetched))
 }
 
 // Revive is InviteCard for a device that was removed with a cut. With a role above Read, the edits that the cut has
@@ -125,33 +128,32 @@ func checkPerson(r roster.List, card commit.Card) error {
 // devices. Only that device becomes an owner; the others become managers. None removes the person, as Remove does.
 //
 // A demotion ends the old grants and makes new ones in one commit, and so needs a higher role than the person's. The
-// person's work stays. SetRole returns the zero ID if nothing had to change.
+// person's work stays: SetRole waits for it as Remove does, and returns an [UnfetchedError] with the commit if some has not
+// arrived. It returns the zero ID if nothing had to change.
 func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) (commit.ID, error) {
 	if role == commit.None {
 		removal, err := d.Remove(ctx, who, RemoveOptions{})
-		return removal.Commit, err
+		return removal.Commit, cmp.Or(err, unfetchedError(removal.Unfetched))
 	}
 	if err := checkRole(role); err != nil {
 		return commit.ID{}, fmt.Errorf("change the role of %s in %s: %w", who, d.id, err)
 	}
-	if err := d.syncBeforeDemotion(ctx, who, role); err != nil {
+	short, err := d.prepareDemotion(ctx, who, role)
+	if err != nil {
 		return commit.ID{}, err
 	}
-	return d.changeMembers(ctx, func(m *amending) error { return m.setRole(who, role, false) })
+	id, err := d.changeMembers(ctx, func(m *amending) error { return m.setRole(who, role, false) })
+	return id, cmp.Or(err, unfetchedError(short.unfetched))
 }
 
-// syncBeforeDemotion syncs if a member has a higher role than the given one, since a demotion voids the member's
-// commits that this node lacks.
-func (d *Doc) syncBeforeDemotion(ctx context.Context, who commit.Author, role commit.Role) error {
-	demotes, _ := query(ctx, d, func(s *state) bool { // the caller gets the same error later
-		x, err := roster.Target(s.core, who, false)
-		return err == nil && roster.Of(s.core).Named(x).Highest() > role
-	})
+// prepareDemotion is prepareDeparture if a member has a higher role than the given one.
+func (d *Doc) prepareDemotion(ctx context.Context, who commit.Author, role commit.Role) (shortfall, error) {
+	x := departure{who: who, demotion: true}
+	demotes, _ := query(ctx, d, func(s *state) bool { return x.leaving(s.core).Highest() > role }) // the caller gets the same error later
 	if !demotes {
-		return nil
+		return shortfall{}, nil
 	}
-	d.syncBriefly(ctx)
-	return d.keepWork(ctx, who, false)
+	return d.prepareDeparture(ctx, x)
 }
 
 func (m *amending) setRole(who commit.Author, role commit.Role, oneDevice bool) error {

@@ -36,6 +36,7 @@ type lab struct {
 	net   *fabric.Fabric
 	hub   hub
 	hosts int
+	nic   *fabric.NIC // of the latest host
 	ends  []func()
 }
 
@@ -74,7 +75,8 @@ func (l *lab) host(n byte) host.Host {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	h, err := libp2p.New(l.net.NIC(at, fabric.Line{}).Transport(), libp2p.Identity(key),
+	l.nic = l.net.NIC(at, fabric.Line{})
+	h, err := libp2p.New(l.nic.Transport(), libp2p.Identity(key),
 		libp2p.ListenAddrStrings(fmt.Sprintf("/ip4/%s/tcp/4001", at)),
 		libp2p.DisableMetrics(), libp2p.DisableRelay(), libp2p.Ping(false), libp2p.ResourceManager(&network.NullResourceManager{}))
 	if err != nil {
@@ -89,6 +91,7 @@ type person struct {
 	*replica.Replica
 	l     *lab
 	host  host.Host
+	nic   *fabric.NIC
 	store ds.Batching
 	judge *reports
 	stop  func()
@@ -100,6 +103,7 @@ func memory() ds.Batching { return dssync.MutexWrap(ds.NewMapDatastore()) }
 func (l *lab) person(n byte, o replica.Options) *person {
 	l.t.Helper()
 	p := &person{l: l, host: l.host(n), store: o.Store, judge: new(reports)}
+	p.nic = l.nic
 	if p.store == nil {
 		p.store = memory()
 	}

@@ -161,20 +161,31 @@ type Unlinked struct {
 	// only a higher role can remove one. A linked device with such a role does so when it hears of the unlinking.
 	// Otherwise a manager or the recovery key must.
 	Remains []*Doc
-	// Missing is as in [Removal], for all documents.
-	Missing []commit.Blob
+	// These are as in [Removal], for all documents.
+	Missing   []commit.Blob
+	Unfetched []WorkspaceDoc
+	Unsynced  bool
 }
 
 // Unlink ends the link with one of the person's devices, such as a lost one. It gets no further documents, and is
 // removed from those in which this device has a higher role. Any device can unlink any other; calling Unlink again
-// repeats the removals.
+// repeats the removals. It first waits for the device's work, as [Doc.Remove] does.
 //
 // With its own key, this device leaves the others and takes a new person. It keeps its documents and roles until
 // another device unlinks it too.
 func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unlinked, err error) {
 	err = r.linking(ctx, func(ctx context.Context) error {
+		if err := r.links.CheckUnlink(ctx, device); err != nil {
+			return err
+		}
+		// This comes first, since the other devices remove one as soon as they hear that it is unlinked.
+		short, err := r.prepareUnlink(ctx, device)
+		if err != nil {
+			return err
+		}
 		return r.links.Unlink(ctx, device, func(stray func(crdt.Device) bool) (err error) {
 			result, err = r.removeEverywhere(ctx, device, stray)
+			result.Unsynced, result.Unfetched = short.unsynced, short.unfetched
 			return err
 		})
 	})
@@ -184,12 +195,20 @@ func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unli
 	return result, nil
 }
 
+// prepareUnlink is prepareDeparture for all documents that have a device as another member.
+func (r *Replica) prepareUnlink(ctx context.Context, device commit.Author) (shortfall, error) {
+	var roots []*privateDoc
+	for _, d := range r.private.only(r.Docs()) {
+		circle, _ := d.mesh.ReadCircle(ctx) // the removal gets the same error
+		if circle.Has(device) && d.findWorkspace(ctx) == nil {
+			roots = append(roots, d)
+		}
+	}
+	return r.prepareDeparture(ctx, departure{who: device, oneDevice: true}, roots...)
+}
+
 // removeEverywhere removes a device from all documents in which this one has a higher role.
 func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, stray func(crdt.Device) bool) (result Unlinked, err error) {
-	syncing, cancel := context.WithTimeout(ctx, syncFirstTime) // for all documents together
-	defer cancel()
-
-	// Sync first, since a removal voids the device's commits that it has not seen.
 	var docs, following []*privateDoc
 	for _, d := range r.private.only(r.Docs()) {
 		if d.touch(ctx) == nil && d.Workspace() != nil {
@@ -198,21 +217,10 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 			docs = append(docs, d)
 		}
 	}
-	for _, d := range docs {
-		if circle, _ := d.mesh.ReadCircle(ctx); circle.Has(device) { // the next loop gets the same error
-			d.syncBriefly(syncing)
-		}
-	}
 
-	// In each document, fetch the attachments that only the device may have, and then remove it.
-	fetching, stop := salvaging(ctx)
-	defer stop()
 	for _, d := range docs {
 		members, err := d.Devices(ctx)
 		if err == nil && roster.List(members).Has(device) {
-			if d.salvage(fetching, device, RemoveOptions{Device: true}) {
-				d.syncBriefly(fetching)
-			}
 			var removal Removal
 			if removal, err = d.remove(ctx, device, RemoveOptions{Device: true}); err == nil {
 				result.Removed = append(result.Removed, d.Doc)
@@ -234,6 +242,7 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 	for _, d := range following {
 		if w := d.Workspace(); w != nil && d.Shuns(device) {
 			w.tendNow(ctx, d)
+			result.Missing = append(result.Missing, d.orphans(ctx, w.space.team.Load().Members)...)
 			if role, err := d.Role(ctx, device); err != nil || role > commit.None {
 				result.Remains = append(result.Remains, d.Doc)
 			}

@@ -22,7 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
-// askRoundsMax limits the rounds in which a recovery asks members, about seven at a time.
+// askRoundsMax limits the rounds in which a recovery or a catch-up asks members, whose answers may name further ones.
 const askRoundsMax = 4
 
 // answers records, for each device that a recovery has asked, whether it has sent all its commits.

@@ -14,12 +14,12 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
-// syncFirstTime is how long a removal waits for the members' latest commits. It voids the target's commits that it
-// has not seen, but an absent or slow member must not delay it.
+// syncFirstTime is how long a call waits for members if it can go on without them, and loses nothing by that.
 const syncFirstTime = 5 * time.Second
 
 // ErrRemoved accompanies [crdt.ErrRole] on a device that was removed from a private document.
@@ -52,37 +52,59 @@ type Removal struct {
 	// Unsynced means that Remove has reached no member or keeper first, as while offline. The work of the removed devices
 	// since the last sync is void. Recover does not set it.
 	Unsynced bool
+	// Unfetched lists the documents of which an online member has a version that did not arrive, or came without its key.
+	// The edits of the removed devices in those versions are void, until the devices are writers again. A single document
+	// or an index has its local name here. Recover does not set it.
+	Unfetched []WorkspaceDoc
 }
 
 // Remove removes a person from a private document, with all their devices, and replaces the document's key. The
 // argument who is the key of the person or of one of the devices. The error is [crdt.ErrRole] unless this device
 // manages the document and has a higher role than the target.
 //
-// Remove first syncs for up to five seconds, since it voids the target's commits that this node lacks, and fetches the
-// target's attachments for up to 30 seconds. It cancels this node's open tickets, as does every manager that receives
-// the removal. Repeating it with an earlier cut voids more.
+// A removal voids the target's commits that this node lacks. So Remove first waits for the versions that the online members
+// report: see [Replica.CatchUpProgress]. It gives up on a member after 30 seconds of failures, on the target after two
+// minutes, and on the others after 30 minutes: see [Removal.Unfetched]. If ctx ends first, nobody is removed. It then fetches
+// the target's attachments for up to 30 seconds.
+//
+// Remove cancels this node's open tickets, as does every manager that receives the removal. Repeating it with an earlier
+// cut voids more.
 func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
 	if err := d.checkCut(ctx, o); err != nil {
 		return Removal{}, err
 	}
-	synced := d.syncBriefly(ctx)
-	fetching, cancel := salvaging(ctx)
-	defer cancel()
-	if d.salvage(fetching, who, o) {
-		d.syncBriefly(ctx)
+	prepare := d.prepareDeparture
+	if len(o.Cut) > 0 {
+		prepare = d.prepareCut
 	}
-	removal, err := d.remove(ctx, who, o)
-	removal.Unsynced = err == nil && !synced
-	return removal, err
-}
-
-// remove writes the revocation for Remove and for the unlinking of a device, which first try to fetch the target's
-// attachments. The result tells the user the removal's effect, and which attachments are still missing here.
-func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
-	if err := d.keepWork(ctx, who, o.Device); err != nil {
+	short, err := prepare(ctx, departure{who: who, oneDevice: o.Device, cut: o.Cut})
+	if err != nil {
 		return Removal{}, err
 	}
 
+	removal, err := d.remove(ctx, who, o)
+	if err != nil {
+		return Removal{}, err
+	}
+	removal.Unsynced, removal.Unfetched = short.unsynced, short.unfetched
+	return removal, nil
+}
+
+// prepareCut waits for no commits, since a cut voids all that this node lacks on purpose.
+func (d *Doc) prepareCut(ctx context.Context, x departure) (shortfall, error) {
+	synced := d.syncBriefly(ctx)
+	leaving, err := query(ctx, d, func(s *state) roster.List { return x.atStake(s.core, d.replica.author) })
+	if len(leaving) > 0 {
+		salvaging, cancel := catchup.Within(ctx, salvageTime)
+		defer cancel()
+		d.salvage(salvaging, leaving, x.cut...)
+	}
+	return shortfall{unsynced: !synced}, err
+}
+
+// remove writes the revocation for Remove and for the unlinking of a device, which have prepared it. The result tells the
+// user the removal's effect, and which attachments are still missing here.
+func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
 	var result Removal
 	var after roster.List
 	id, err := d.changeMembers(ctx, func(m *amending) error {
@@ -180,27 +202,21 @@ func (d *privateDoc) explain(ctx context.Context, err error) error {
 // afterwards. The target can still read meanwhile, and must not be able to prolong that.
 const salvageTime = 30 * time.Second
 
-// salvaging returns the context for salvage. It leaves half of the caller's time for the removal.
-func salvaging(ctx context.Context) (context.Context, context.CancelFunc) {
-	limit := salvageTime
-	if end, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(end)/2)
-	}
-	return context.WithTimeout(ctx, limit)
-}
-
-// salvage fetches the attachments that a removal would orphan, and reports whether it has tried any.
-func (d *Doc) salvage(ctx context.Context, who commit.Author, o RemoveOptions) (tried bool) {
+// salvage fetches the attachments that a removal would orphan; for an index, those of all its documents too.
+func (d *Doc) salvage(ctx context.Context, leaving roster.List, cut ...commit.ID) {
 	r := d.replica
-	var staying roster.List
-	due, _ := query(ctx, d, func(s *state) bool { // the removal reports any error
-		x, err := roster.Target(s.core, who, o.Device)
-		members := roster.Of(s.core)
-		leaving := members.Named(x)
-		staying = members.Filter(func(m crdt.Device) bool { return !leaving.Has(m.Card.Device) })
-		return err == nil && s.core.Role(r.author) > max(leaving.Highest(), commit.Write) && len(members.Connected(r.o.Host)) > 0
-	})
-	return due && r.Online() && d.fetchOrphans(ctx, staying, o.Cut...)
+	members, _ := query(ctx, d, func(s *state) roster.List { return roster.Of(s.core) }) // the removal reports any error
+	if !r.Online() || len(members.Connected(r.o.Host)) == 0 {
+		return
+	}
+
+	staying := members.Filter(func(m crdt.Device) bool { return !leaving.Has(m.Card.Device) })
+	if d.fetchOrphans(ctx, staying, cut...) {
+		d.syncBriefly(ctx) // for the edits that were made meanwhile
+	}
+	if w := d.indexed(); w != nil {
+		_ = each(ctx, w.space.all(), tendsMax, func(doc *privateDoc) error { doc.fetchOrphans(ctx, staying); return nil }) // Missing lists the rest
+	}
 }
 
 // fetchOrphans fetches the attachments that orphans returns, and reports whether there are any.

@@ -78,6 +78,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/dropped"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
@@ -136,6 +137,7 @@ type Replica struct {
 	counts       syncer.Counts
 	links        *linked.Device
 	spaces       spaces
+	catchUps     catchup.Progress
 	pulls        chan struct{} // a semaphore for outgoing pulls
 	serves       chan struct{}
 	surveys      chan struct{}

@@ -32,7 +32,7 @@ var (
 func (w *Workspace) await(ctx context.Context, id commit.ID) (*Doc, error) {
 	r := w.index.replica
 	err := retry.Do(ctx, syncFirstTime, func(err error) bool { return err == errNoSupplier }, func() error {
-		err := w.fetch(ctx, id, nil)
+		err := w.fetch(ctx, id)
 		if err == errNoSupplier {
 			r.mesh.DialSoon(w.index.mesh.Circle())
 		}
@@ -83,8 +83,8 @@ func (w *Workspace) suppliers() []peer.ID {
 	return members.Connected(r.o.Host)
 }
 
-// fetch gets a listed document from the first supplier that has it, unless it is here. For signer, see Doc.request.
-func (w *Workspace) fetch(ctx context.Context, id commit.ID, signer ed25519.PrivateKey) error {
+// fetch gets a listed document from the first supplier that has it, unless it is here.
+func (w *Workspace) fetch(ctx context.Context, id commit.ID) error {
 	r := w.index.replica
 	if !w.lacks(ctx, id) {
 		return nil
@@ -98,20 +98,26 @@ func (w *Workspace) fetch(ctx context.Context, id commit.ID, signer ed25519.Priv
 
 	err := errNoSupplier
 	for _, p := range w.suppliers() {
-		if !r.offers(ctx, p, id, signer) {
+		if r.checkOffer(ctx, p, id, nil) != nil {
 			continue
 		}
-		_, err = r.obtain(ctx, id, "", func(d *privateDoc, isNew bool) error {
-			err := d.fetch(ctx, signer, peer.AddrInfo{ID: p})
-			if isNew { // also after a failure: a part may have arrived
-				return cmp.Or(w.checkFetched(context.WithoutCancel(ctx), d, p), err)
-			}
-			return err
-		})
+		err = w.fetchFrom(ctx, p, id, nil)
 		if err == nil || errors.Is(err, errForeign) {
 			break
 		}
 	}
+	return err
+}
+
+// fetchFrom gets a listed document from one member. For signer, see Doc.request.
+func (w *Workspace) fetchFrom(ctx context.Context, p peer.ID, id commit.ID, signer ed25519.PrivateKey) error {
+	_, err := w.index.replica.obtain(ctx, id, "", func(d *privateDoc, isNew bool) error {
+		err := d.fetch(ctx, signer, peer.AddrInfo{ID: p})
+		if isNew { // also after a failure: a part may have arrived
+			return cmp.Or(w.checkFetched(context.WithoutCancel(ctx), d, p), err)
+		}
+		return err
+	})
 	return err
 }
 
@@ -135,9 +141,9 @@ func (w *Workspace) checkFetched(ctx context.Context, d *privateDoc, from peer.I
 	})
 }
 
-// offers asks a peer whether it would send a document. A fetch that fails costs more: it adds an empty document, and
+// checkOffer asks a peer whether it would send a document. A fetch that fails costs more: it adds an empty document, and
 // erases that from the disk again.
-func (r *Replica) offers(ctx context.Context, p peer.ID, id commit.ID, signer ed25519.PrivateKey) bool {
+func (r *Replica) checkOffer(ctx context.Context, p peer.ID, id commit.ID, signer ed25519.PrivateKey) error {
 	req := wire.Request{Kind: wire.Survey, Topic: wire.Topic(id), Proof: wire.Proof(id, r.o.Host.ID(), p)}
 	if signer != nil {
 		req.Signer = wire.Sign(signer, req.Proof)
@@ -153,33 +159,5 @@ func (r *Replica) offers(ctx context.Context, p peer.ID, id commit.ID, signer ed
 		}
 		return nil
 	}
-	return retry.Do(ctx, syncFirstTime, isBusy, func() error { return r.withSlot(ctx, ask) }) == nil
-}
-
-// catchUp pulls the documents of which a connected member has another version, for up to syncFirstTime, and fetches the
-// missing ones. The caller goes on in any case, and Pending shows what is left.
-func (w *Workspace) catchUp(ctx context.Context, signer ed25519.PrivateKey) {
-	r := w.index.replica
-	l, err := w.listing(ctx)
-	if err != nil || !r.Online() {
-		return
-	}
-	missing := w.missing(ctx, l)
-
-	brief, cancel := context.WithTimeout(ctx, syncFirstTime)
-	defer cancel()
-	_ = each(brief, w.suppliers(), tendsMax, func(p peer.ID) error {
-		return retry.Do(brief, syncFirstTime, isBusy, func() error { return w.pullDiffering(brief, p) })
-	})
-	_ = each(ctx, missing, fetchesMax, func(id commit.ID) error { return w.fetch(ctx, id, signer) })
-}
-
-func (w *Workspace) pullDiffering(ctx context.Context, p peer.ID) error {
-	ids, err := w.index.replica.mesh.Differing(ctx, p)
-	return cmp.Or(err, each(ctx, ids, fetchesMax, func(id commit.ID) (err error) {
-		if d := w.space.doc(id); d != nil {
-			_, err = d.pull(ctx, p)
-		}
-		return err
-	}))
+	return retry.Do(ctx, syncFirstTime, isBusy, func() error { return r.withSlot(ctx, ask) })
 }

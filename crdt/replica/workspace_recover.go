@@ -79,11 +79,8 @@ func (w *Workspace) lostEdits(ctx context.Context) (map[*privateDoc][]commit.ID,
 // reapply makes the lost edits of all documents again, and returns them. It follows the index's own lost work, whose
 // removals must reach a document before its edits do. A document that fails stops no other.
 func (w *Workspace) reapply(ctx context.Context, o ReapplyOptions) (applied []commit.ID, failed error) {
-	// Settle pulls only those documents in which a member knows this device already.
-	brief, cancel := context.WithTimeout(ctx, syncFirstTime)
-	defer cancel()
-	_ = each(brief, w.space.all(), fetchesMax, func(d *privateDoc) error { d.pullBriefly(brief); return nil })
-	if _, err := w.Settle(ctx, SettleOptions{Key: o.Key}); err != nil {
+	unfetched, err := w.settle(ctx, SettleOptions{Key: o.Key}, unreportedToo)
+	if err != nil {
 		return nil, err
 	}
 
@@ -94,6 +91,9 @@ func (w *Workspace) reapply(ctx context.Context, o ReapplyOptions) (applied []co
 			failed = cmp.Or(failed, fmt.Errorf("apply lost work to %s of workspace %s: %w", d.id, w.index.id, err))
 		}
 		applied = append(applied, work.Edits...)
+	}
+	if failed == nil && len(unfetched) > 0 {
+		failed = fmt.Errorf("apply lost work to workspace %s: a member did not send its version of %s; try again: %w", w.index.id, namesOf(unfetched), ErrUnreachable)
 	}
 	return applied, failed
 }

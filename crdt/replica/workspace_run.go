@@ -109,7 +109,7 @@ func (w *Workspace) fetchPass(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return each(ctx, w.missing(ctx, l), fetchesMax, func(id commit.ID) error { return w.fetch(ctx, id, nil) })
+	return each(ctx, w.missing(ctx, l), fetchesMax, func(id commit.ID) error { return w.fetch(ctx, id) })
 }
 
 func (w *Workspace) tendPass(ctx context.Context) error {

@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
@@ -30,6 +28,7 @@ const (
 	NeedOwner        = Need(workspace.NeedOwner)   // the same for an owner
 	NeedKey          = Need(workspace.NeedKey)     // a removed or demoted member owns it: see SettleOptions.Key
 	NeedCopy    Need = "copy"                      // its entry is void, and this device may not list it: fork it, and forget it
+	NeedWork    Need = "work"                      // it is among Removal.Unfetched; only Remove reports that
 )
 
 // PendingDoc is a document whose members may differ from those of its workspace.
@@ -82,23 +81,56 @@ type SettleOptions struct {
 
 // Settle catches up with the connected members, gives all documents the members of the workspace as far as this device
 // can, and returns [Workspace.Pending]. Run does the same in the background, but has no recovery key.
+//
+// It waits for the members as [Doc.Remove] does, and adds [NeedFetch] for a document whose version has not arrived.
 func (w *Workspace) Settle(ctx context.Context, o SettleOptions) ([]PendingDoc, error) {
-	err := w.call(ctx, "settle", func(ctx context.Context, _ *workspace.Listing) error {
-		if err := w.checkKey(o.Key); err != nil {
-			return err
-		}
-		var signer ed25519.PrivateKey
-		if o.Key != nil {
-			signer = o.Key.signing()
-		}
-		w.index.pullBriefly(ctx)
-		w.catchUp(ctx, signer)
-		return w.tendAll(ctx, o)
-	})
+	how := reportedOnly
+	if o.Key != nil { // after a recovery, no member's copies name this device
+		how = unreportedToo
+	}
+	unfetched, err := w.settle(ctx, o, how)
 	if err != nil {
 		return nil, err
 	}
-	return w.Pending(ctx)
+	return w.pendingWith(ctx, unfetched, NeedFetch)
+}
+
+func (w *Workspace) settle(ctx context.Context, o SettleOptions, how depth) (unfetched []WorkspaceDoc, err error) {
+	err = w.call(ctx, "settle", func(ctx context.Context, _ *workspace.Listing) (err error) {
+		if err := w.checkKey(o.Key); err != nil {
+			return err
+		}
+		c := w.index.replica.newCatchUp(how)
+		defer c.End()
+		if o.Key != nil {
+			c.signer = o.Key.signing()
+		}
+
+		if err := c.fetchRoots(ctx, w.index); err != nil {
+			return err
+		}
+		if unfetched, err = c.fetchDocs(ctx, w); err != nil {
+			return err
+		}
+		if c.Unfetched(w.index.id) {
+			unfetched = append(unfetched, WorkspaceDoc{w.index.id, w.index.name})
+		}
+		return w.tendAll(ctx, o)
+	})
+	return unfetched, err
+}
+
+// pendingWith returns Pending with further documents that have one need.
+func (w *Workspace) pendingWith(ctx context.Context, docs []WorkspaceDoc, need Need) ([]PendingDoc, error) {
+	list, err := w.Pending(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range docs {
+		list = append(list, PendingDoc{d, need})
+	}
+	slices.SortStableFunc(list, func(a, b PendingDoc) int { return a.compare(b.WorkspaceDoc) })
+	return slices.Compact(list), nil
 }
 
 // WorkspaceRemoveOptions are the terms of [Workspace.Remove].
@@ -109,7 +141,7 @@ type WorkspaceRemoveOptions struct {
 
 // Remove is [Doc.Remove] for the index and all documents. It returns [Workspace.Pending] too: those documents take no
 // edits on a device that knows of the removal. Once the index has the removal, an error or a crash does not undo it, and
-// Run, Settle or another Remove completes it.
+// Run, Settle or another Remove completes it. The documents of [Removal.Unfetched] are added with [NeedWork].
 func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions) (removal Removal, _ []PendingDoc, err error) {
 	err = w.call(ctx, "remove a member from", func(ctx context.Context, _ *workspace.Listing) (err error) {
 		if err := w.checkKey(o.Key); err != nil {
@@ -130,7 +162,7 @@ func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRe
 	if err != nil {
 		return removal, nil, err
 	}
-	pending, err := w.Pending(ctx)
+	pending, err := w.pendingWith(ctx, removal.Unfetched, NeedWork)
 	return removal, pending, err
 }
 
@@ -151,50 +183,6 @@ func (d *Doc) checkCut(ctx context.Context, o RemoveOptions) error {
 		return fmt.Errorf("remove a member from %s: a workspace has no cut, since each document has its own history: %w", d.id, crdt.ErrVersion)
 	}
 	return nil
-}
-
-// keepWork precedes a removal or demotion, and does nothing unless the document is an index. Afterwards nobody asks the
-// member for anything, so it fetches the member's documents, commits and attachments. It enters the last commits in the
-// index, so that a manager with an older copy does not void them.
-func (d *Doc) keepWork(ctx context.Context, who commit.Author, oneDevice bool) error {
-	leaving, _ := query(ctx, d, func(s *state) roster.List { // the revocation reports any error
-		x, err := roster.Target(s.core, who, oneDevice)
-		named := roster.Of(s.core).Named(x)
-		if err != nil || s.core.Role(d.replica.author) <= max(named.Highest(), commit.Write) {
-			return nil
-		}
-		return named
-	})
-	w := d.indexed()
-	if w == nil || len(leaving) == 0 {
-		return nil
-	}
-
-	fetching, cancel := salvaging(ctx)
-	defer cancel()
-	w.catchUp(fetching, nil)
-	l, err := w.listing(ctx)
-	if err != nil {
-		return err
-	}
-	members := w.space.team.Load().Members
-	staying := members.Filter(func(m crdt.Device) bool { return !leaving.Has(m.Card.Device) })
-	docs := w.present(ctx, l)
-	if d.replica.Online() && len(members.Connected(d.replica.o.Host)) > 0 {
-		_ = each(fetching, docs, tendsMax, func(doc *privateDoc) error { doc.fetchOrphans(fetching, staying); return nil })
-	}
-
-	var work []workspace.Work
-	for _, doc := range docs {
-		more, _ := query(ctx, doc.Doc, func(s *state) []workspace.Work { return workspace.WorkOf(s.core, leaving) })
-		work = append(work, more...) // a damaged document has none
-	}
-	err = w.editIndex(ctx, func(tx *crdt.Tx) { l.Keep(tx, leaving, work) })
-	if errors.Is(err, crdt.ErrLocked) || errors.Is(err, crdt.ErrFull) { // the member can cause these, and must not stay by them
-		d.replica.log.Warn("record the last edits of a member who leaves a workspace", "doc", d.id, "err", err)
-		return nil
-	}
-	return err
 }
 
 // actor returns this device without the recovery key.

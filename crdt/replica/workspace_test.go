@@ -52,13 +52,16 @@ func (p *person) dismiss(who *person, key *replica.RecoveryKey) {
 	p.l.expect("remove", err, nil)
 }
 
+func needsOf(pending []replica.PendingDoc) (text string) {
+	for _, d := range pending {
+		text += fmt.Sprintf("%s:%s ", d.Name, d.Need)
+	}
+	return text
+}
+
 func (p *person) hasPending(want string) {
 	p.l.t.Helper()
-	var got string
-	for _, d := range must.Get(p.acme().Pending(p.l.ctx)) {
-		got += fmt.Sprintf("%s:%s ", d.Name, d.Need)
-	}
-	if got != want {
+	if got := needsOf(must.Get(p.acme().Pending(p.l.ctx))); got != want {
 		p.l.t.Errorf("pending: %q, want %q", got, want)
 	}
 }

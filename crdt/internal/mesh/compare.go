@@ -23,6 +23,15 @@ func (t *Table) Digests(with commit.Author, n int) []wire.Digest {
 	return buckets
 }
 
+// Prints returns the prints of the documents shared with a peer, by their keys.
+func (t *Table) Prints(with commit.Author) map[uint64]wire.Digest {
+	prints := make(map[uint64]wire.Digest)
+	for _, e := range t.common(with) {
+		prints[e.Key] = e.Print
+	}
+	return prints
+}
+
 func fold(into *wire.Digest, d wire.Digest) { subtle.XORBytes(into[:], into[:], d[:]) }
 
 // Buckets returns the number of buckets for the second round with a peer.

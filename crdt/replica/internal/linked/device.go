@@ -78,6 +78,8 @@ type Library interface {
 	// Fetch gets a private document from a peer, under the name or a free one like it. It fails unless this device is a
 	// member, and refuses a new, compacted document that lacks one of the amendments.
 	Fetch(ctx context.Context, id commit.ID, name string, from peer.ID, amendments []commit.ID) error
+	// FetchWork precedes the removal of a device from any document. It logs the documents whose work has not arrived.
+	FetchWork(context.Context, commit.Author) error
 	// Knows reports whether a device is a member of any private document.
 	Knows(commit.Author) bool
 }

@@ -136,10 +136,10 @@ func (l *Device) Members(ctx context.Context) (roster.List, error) {
 // the members that the device has added in the person's name without linking them.
 func (l *Device) Unlink(ctx context.Context, device commit.Author, remove func(stray func(crdt.Device) bool) error) error {
 	return l.withIndex(ctx, func(x *index) error {
-		switch {
-		case x == nil, !x.members.Has(device) && !x.isUnlinked(device):
-			return fmt.Errorf("it is not linked: %w", crdt.ErrMember)
-		case device == l.self:
+		if err := x.checkUnlink(device); err != nil {
+			return err
+		}
+		if device == l.self {
 			return l.leaveLink(ctx)
 		}
 		if err := x.expel(ctx, device); err != nil {
@@ -149,6 +149,19 @@ func (l *Device) Unlink(ctx context.Context, device commit.Author, remove func(s
 			return m.By == device && m.Card.Person == x.person && !x.members.Has(m.Card.Device)
 		})
 	})
+}
+
+// CheckUnlink returns the error of Unlink for a device that was never linked.
+func (l *Device) CheckUnlink(ctx context.Context, device commit.Author) error {
+	return l.withIndex(ctx, func(x *index) error { return x.checkUnlink(device) })
+}
+
+// checkUnlink implements CheckUnlink. x may be nil.
+func (x *index) checkUnlink(device commit.Author) error {
+	if x == nil || (!x.members.Has(device) && !x.isUnlinked(device)) {
+		return fmt.Errorf("it is not linked: %w", crdt.ErrMember)
+	}
+	return nil
 }
 
 // expel takes a device out of the index. If its role there is as high as this device's, the others move to a new one.

@@ -46,11 +46,12 @@ func (f *reconciler) shareAll(ctx context.Context, x *index, docs []Doc, changed
 	devices := fmt.Sprint(x.doc.ID(), x.members, x.unlinked(), x.content.at(keyCards))
 	var entries []entry
 	persons := []commit.Person{x.person}
+	fetched := make(map[commit.Author]bool) // see fetchWork
 	for _, d := range docs {
 		if !changed[d.ID()] && (devices == f.devices || x.complete(d.ID())) {
 			continue
 		}
-		members, kept, err := f.share(ctx, x, d)
+		members, kept, err := f.share(ctx, x, d, fetched)
 		if err != nil && !errors.Is(err, store.ErrUnknown) && !errors.Is(err, store.ErrDamaged) {
 			failed = cmp.Or(failed, err)
 			l.mu.Lock()
@@ -124,10 +125,14 @@ func (x *index) listing(d Doc, members roster.List) (list []entry) {
 
 // share adds the linked devices to a document and removes the unlinked ones, as far as this device's role allows. It
 // returns the members afterwards, and the entries about keepers that the index lacks.
-func (f *reconciler) share(ctx context.Context, x *index, d Doc) (members roster.List, kept []entry, err error) {
+func (f *reconciler) share(ctx context.Context, x *index, d Doc, fetched map[commit.Author]bool) (members roster.List, kept []entry, err error) {
 	if d.CheckRemoved() != nil {
 		return nil, nil, nil
 	}
+	if err := x.fetchWork(ctx, d, fetched); err != nil {
+		return nil, nil, err
+	}
+
 	var amended int
 	var wanted []commit.Grant // grants that a manager must make
 	err = d.ChangeMembers(ctx, func(core *crdt.Doc, amend func(crdt.Amendment) error) error {
@@ -157,6 +162,40 @@ func (f *reconciler) share(ctx context.Context, x *index, d Doc) (members roster
 	return members, kept, nil
 }
 
+// fetchWork gets the work of the devices that share is about to remove from a document. That covers all documents, so it
+// skips the devices in fetched, and adds the others.
+func (x *index) fetchWork(ctx context.Context, d Doc, fetched map[commit.Author]bool) error {
+	var devices []commit.Author
+	if err := d.Read(ctx, func(core *crdt.Doc, _ store.Tip) { devices = x.removable(core) }); err != nil {
+		return err
+	}
+	for _, device := range devices {
+		if fetched[device] {
+			continue
+		}
+		if err := x.device.o.Docs.FetchWork(ctx, device); err != nil {
+			return err
+		}
+		fetched[device] = true
+	}
+	return nil
+}
+
+// removable returns the unlinked devices that this one can remove from a document with members of its own.
+func (x *index) removable(core *crdt.Doc) (devices []commit.Author) {
+	if kind, _ := workspace.Of(core); kind == workspace.Document {
+		return nil
+	}
+	members := roster.Of(core)
+	me, _ := members.Find(x.device.self)
+	for _, device := range x.unlinked() {
+		if old, ok := members.Of(me.Card.Person).Find(device); ok && me.Role >= commit.Manage && old.Role < me.Role {
+			devices = append(devices, device)
+		}
+	}
+	return devices
+}
+
 // amend makes the amendments of share.
 func (x *index) amend(core *crdt.Doc, amend func(crdt.Amendment) error) error {
 	members := roster.Of(core)
@@ -164,11 +203,9 @@ func (x *index) amend(core *crdt.Doc, amend func(crdt.Amendment) error) error {
 	if me.Role < commit.Write {
 		return nil
 	}
-	for _, device := range x.unlinked() {
-		if old, ok := members.Of(me.Card.Person).Find(device); ok && me.Role >= commit.Manage && old.Role < me.Role {
-			if err := amend(crdt.Amendment{Remove: &crdt.Removal{Device: device}}); err != nil {
-				return err
-			}
+	for _, device := range x.removable(core) {
+		if err := amend(crdt.Amendment{Remove: &crdt.Removal{Device: device}}); err != nil {
+			return err
 		}
 	}
 	grants := x.uniting(core)

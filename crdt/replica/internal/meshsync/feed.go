@@ -103,6 +103,14 @@ func (d *Doc) notifyRemoved(a commit.Author) {
 	}
 }
 
+// KeepAlive sends a connected member news of no document until ctx ends. A member that fills a slow line with our pulls
+// gets no timely answer to its probes, and would close the connection as dead if it heard nothing else.
+func (m *Mesh) KeepAlive(ctx context.Context, member commit.Author) {
+	for backoff.Sleep(ctx, redial.QuietTime) {
+		m.offer(member, new(wire.News).Frame())
+	}
+}
+
 // queueFrame queues a frame for a device. It adds the partner if need be, since Run drops that of a removed device at
 // any moment. With probe, a dead connection is found within seconds.
 func (m *Mesh) queueFrame(to commit.Author, frame []byte, probe bool) {

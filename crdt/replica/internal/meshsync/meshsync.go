@@ -13,6 +13,7 @@
 //	partner.go   the connected members, and the queue of pulls from each
 //	feed.go      news of commits, forwarded among neighbours
 //	compare.go   anti-entropy: one digest for all common documents
+//	report.go    one member's versions, for a removal that must have them
 //	restrict.go  the members of a workspace, which narrow those of its documents
 //	locate.go    finding and dialling members
 //	presence.go  presence, which travels in the feeds

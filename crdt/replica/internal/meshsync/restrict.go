@@ -1,15 +1,10 @@
 package meshsync
 
 import (
-	"context"
 	"slices"
-
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
-	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 // restriction narrows a document's circle to the members of its workspace. The catalog's mu guards it.
@@ -54,24 +49,4 @@ func (d *Doc) Restrict(admits func(commit.Author) bool) {
 
 func (d *Doc) isRestricted() bool {
 	return withTable(d.mesh, func(*mesh.Table) bool { return d.restriction.admits != nil })
-}
-
-// Differing returns the common documents of which a connected member has another version.
-func (m *Mesh) Differing(ctx context.Context, p peer.ID) (ids []commit.ID, _ error) {
-	a, err := roster.Device(p)
-	if err != nil {
-		return nil, err
-	}
-	buckets := withTable(m, func(t *mesh.Table) []wire.Digest { return t.Digests(a, t.Buckets(a)) })
-	answer, _, err := m.requestComparison(NoDial(ctx), p, buckets)
-	if err != nil {
-		return nil, err
-	}
-	differences := withTable(m, func(t *mesh.Table) map[commit.ID]mesh.Difference { return t.Differences(a, len(buckets), answer) })
-	for id, difference := range differences {
-		if difference.Theirs != (wire.Digest{}) {
-			ids = append(ids, id)
-		}
-	}
-	return ids, nil
 }

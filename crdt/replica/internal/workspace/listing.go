@@ -135,6 +135,14 @@ func WorkOf(core *crdt.Doc, leaving roster.List) (list []Work) {
 	return list
 }
 
+// LocksWork reports whether WorkOf leaves out a commit, because it waits for a key.
+func LocksWork(core *crdt.Doc, leaving roster.List) bool {
+	return slices.ContainsFunc(lockedIn(core), func(id commit.ID) bool {
+		author, _ := core.AuthorOf(id)
+		return leaving.Has(author)
+	})
+}
+
 // Keep enters work in an index, in place of the earlier entries about these devices, whose commits may be compacted.
 func (l *Listing) Keep(tx *crdt.Tx, leaving roster.List, work []Work) {
 	for doc, devices := range l.last {
