@@ -63,6 +63,18 @@ type Removal struct {
 	Invited []Member `json:"invited"` // by a removed device; they stay
 	// Missing lists the attachments of removed devices that the node has failed to fetch, without their paths.
 	Missing []Attachment `json:"missing,omitempty"`
+	// Unfetched lists the documents of which an online member has a version that did not arrive. The edits of the removed
+	// devices in those versions are void.
+	Unfetched []WorkspaceDoc `json:"unfetched,omitempty"`
+	// Unsynced means that no member or keeper was reached first, so the member's work since the last sync is void.
+	Unsynced bool `json:"unsynced,omitempty"`
+}
+
+// CatchUpProgress counts the members' versions of documents that the running removals, demotions, unlinkings and
+// settlements wait for.
+type CatchUpProgress struct {
+	Done  int `json:"done"`
+	Total int `json:"total"` // 0 if none waits
 }
 
 // DocMembers yields the authors that have a role in a document.
@@ -104,6 +116,16 @@ func (c *Client) SetRole(ctx context.Context, doc, member, role string) (Edited,
 // Revoke removes a person from a private document, and replaces its key. member is as in SetRole.
 func (c *Client) Revoke(ctx context.Context, doc, member string, o RevokeOptions) (Removal, error) {
 	return post[Removal](ctx, c, "doc/revoke", o.query(doc, member))
+}
+
+// CatchUpProgress returns how far the node has fetched the edits that changes of members wait for.
+func (c *Client) CatchUpProgress(ctx context.Context) (CatchUpProgress, error) {
+	return get[CatchUpProgress](ctx, c, "doc/catch-up", nil)
+}
+
+func docCatchUp(_ context.Context, _ *request, docs *replica.Replica) (any, error) {
+	done, total := docs.CatchUpProgress()
+	return CatchUpProgress{done, total}, nil
 }
 
 func (s *server) docMembers(ctx context.Context, r *request, d *replica.Doc) (any, error) {
@@ -276,7 +298,10 @@ func (p *params) removeOptions() replica.RemoveOptions {
 }
 
 func removalOf(r replica.Removal) Removal {
-	return Removal{commitName(r.Commit), convert(r.Removed, memberOf), convert(r.Invited, memberOf), convert(r.Missing, missingOf)}
+	return Removal{
+		Commit: commitName(r.Commit), Removed: convert(r.Removed, memberOf), Invited: convert(r.Invited, memberOf),
+		Missing: convert(r.Missing, missingOf), Unfetched: convert(r.Unfetched, workspaceDocOf), Unsynced: r.Unsynced,
+	}
 }
 
 func memberOf(x crdt.Device) Member {

@@ -23,7 +23,7 @@ type WorkspaceDoc struct {
 // PendingDoc is a document that a change of its workspace's members has not reached.
 type PendingDoc struct {
 	WorkspaceDoc
-	Need string `json:"need"` // fetch, index, manager, owner, recovery-key or copy
+	Need string `json:"need"` // fetch, index, manager, owner, recovery-key, copy or work
 }
 
 // WorkspaceStatus says whether all documents have the members of their workspace, on this node.
@@ -85,7 +85,9 @@ func (c *Client) WatchWorkspace(ctx context.Context, workspace string) iter.Seq2
 func (c *Client) RevokeInWorkspace(ctx context.Context, workspace, member, key string, device bool) (WorkspaceRemoval, error) {
 	form := url.Values{"workspace": {workspace}, "member": {member}, "key": {key}}
 	setFlag(form, "device", device)
-	return postForm[WorkspaceRemoval](ctx, c, "workspace/revoke", form)
+	r, err := postForm[WorkspaceRemoval](ctx, c, "workspace/revoke", form)
+	r.Removal.Unsynced = r.Unsynced // JSON fills only the outer field
+	return r, err
 }
 
 // WorkspaceStatus lists the documents that a change of members has not reached.
@@ -201,6 +203,10 @@ func workspaceStatus(ctx context.Context, _ *request, w *replica.Workspace) (any
 	if err != nil {
 		return nil, err
 	}
+	return fullStatusOf(ctx, w, pending)
+}
+
+func fullStatusOf(ctx context.Context, w *replica.Workspace, pending []replica.PendingDoc) (WorkspaceStatus, error) {
 	status := workspaceStatusOf(pending)
 	lost, err := w.Index().LostWork(ctx)
 	if !lost.Empty() {
@@ -214,10 +220,11 @@ func workspaceSettle(ctx context.Context, r *request, w *replica.Workspace) (any
 	if r.err != nil {
 		return nil, r.err
 	}
-	if _, err := w.Settle(ctx, o); err != nil {
+	pending, err := w.Settle(ctx, o)
+	if err != nil {
 		return nil, err
 	}
-	return workspaceStatus(ctx, r, w)
+	return fullStatusOf(ctx, w, pending)
 }
 
 func workspaceWaitKept(ctx context.Context, _ *request, w *replica.Workspace) (any, error) {

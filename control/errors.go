@@ -102,6 +102,7 @@ func specificClasses() []class {
 		{CodeUsage, "invite it to read, or with the card of a new repo; to restore those edits: p2pnode doc invite NAME CARD --role ROLE --revive", false, is(replica.ErrCut)},
 		{CodeUsage, "any device can claim that: ask the member whether the card is theirs, and if so add --same-person", false, is(replica.ErrPerson)},
 		{CodeUsage, "", false, is(replica.ErrLinked)},
+		{CodePartial, "to get such edits back, sync with that device, make the member a writer again, and repeat the command", false, as[*replica.UnfetchedError]},
 		// Workspaces
 		{CodeAuth, "to see what it needs: p2pnode workspace status WORKSPACE", true, is(replica.ErrHeld)},
 		{CodeUsage, "to list the workspaces: p2pnode workspace ls", false, is(replica.ErrInWorkspace, replica.ErrNoWorkspace)},

@@ -1,6 +1,7 @@
 package doc
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"os"
@@ -129,17 +130,21 @@ func deviceUnlinkCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			stop := a.showCatchUp(cmd.Context(), b)
 			u, err := b.UnlinkDevice(cmd.Context(), key)
+			stop()
 			if err != nil {
 				return err
 			}
+			a.noteUnsynced(u.Unsynced)
 			a.noteMissing(u.Missing)
-			return a.Result(u, func() error { return a.printUnlinked(u, key) })
+			err = a.Result(u, func() error { return a.printUnlinked(u, key) })
+			return cmp.Or(err, unfetched(u.Unfetched))
 		})
 	cmd.Long = "Unlink a device, given by its name or key. It gets no further documents, and is removed from those in\n" +
 		"which this device has a higher role. The others are listed as \"remains\": a manager, an owner or the\n" +
 		"recovery key must remove it there. After a theft, check \"p2pnode device ls\" for devices that you do\n" +
-		"not know.\n\n" +
+		"not know. The command waits for the device's edits as \"p2pnode doc revoke\" does.\n\n" +
 		"Unlinking this device itself only makes it leave; it keeps its documents and roles."
 	return cmd
 }

@@ -1,6 +1,7 @@
 package doc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -77,7 +78,9 @@ func (a *app) docInvite(ctx context.Context, b *env.Backend, doc, card string, o
 	if err := route.Apply(ctx, b); err != nil {
 		return err
 	}
+	stop := a.showCatchUp(ctx, b)
 	t, err := b.InviteCard(ctx, doc, card, o)
+	stop()
 	if err != nil {
 		return err
 	}
@@ -95,7 +98,10 @@ func docRoleCommand(a *app) *cobra.Command {
 			if args[2] == "none" {
 				return env.Usage("none is not a role; to remove a member: p2pnode doc revoke NAME MEMBER")
 			}
-			return a.edited(b.SetRole(cmd.Context(), args[0], args[1], args[2]))
+			stop := a.showCatchUp(cmd.Context(), b)
+			e, err := b.SetRole(cmd.Context(), args[0], args[1], args[2])
+			stop()
+			return a.edited(e, err)
 		})
 	cmd.Long = "Change the role of a person, on all their devices. MEMBER is the key of the person or of a device, as\n" +
 		"\"p2pnode doc writers\" lists it, or a device's contact card or peer ID. Only the named device becomes an\n" +
@@ -112,20 +118,25 @@ func docRevokeCommand(a *app) *cobra.Command {
 	var o control.RevokeOptions
 	cmd := a.docAt(env.Writes(), "revoke NAME MEMBER", "Remove a person from a private document, and replace its key", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
+			stop := a.showCatchUp(cmd.Context(), b)
 			r, err := b.Revoke(cmd.Context(), args[0], args[1], o)
+			stop()
 			if err != nil {
 				return err
 			}
 			if !b.Online {
 				a.Note("no daemon is running; the other members learn of the removal when it starts: p2pnode daemon")
 			}
+			a.noteUnsynced(r.Unsynced)
 			a.noteMissing(r.Missing)
-			return a.Result(r, func() error { return a.printRemoval(r) })
+			err = a.Result(r, func() error { return a.printRemoval(r) })
+			return cmp.Or(err, unfetched(r.Unfetched))
 		})
 	cmd.Long = "Remove a person from a private document, with all their devices. MEMBER is as in \"p2pnode doc role\".\n" +
 		"Only a higher role can remove a member, and only the recovery key an owner. The person keeps what\n" +
 		"they have, but cannot read what a member writes after hearing of the removal. Open tickets are cancelled.\n\n" +
-		"The command syncs first, for up to five seconds; the person's edits that this node lacks become void.\n" +
+		"The person's edits that this node lacks become void, so the command first fetches those that online\n" +
+		"members have. If some do not arrive, it still removes the person, says so, and exits with 3.\n" +
 		"It fetches their attachments for up to 30 seconds, and names those that are still missing.\n" +
 		"It prints a line for each removed device, and for each member whom one of them had invited. Those\n" +
 		"members stay. For a stolen device, --cut also voids its edits and invitations after a commit."

@@ -59,19 +59,19 @@ func workspaceRevokeCommand(a *app) *cobra.Command {
 	var device bool
 	cmd := a.withKeyFile("revoke WORKSPACE MEMBER", "Remove a person from all documents", 2,
 		func(cmd *cobra.Command, b *env.Backend, args []string, key string) error {
+			stop := a.showCatchUp(cmd.Context(), b)
 			r, err := b.RevokeInWorkspace(cmd.Context(), args[0], args[1], key, device)
+			stop()
 			if err != nil {
 				return err
 			}
 			if !b.Online {
 				a.Note("no daemon is running; the other members learn of the removal when it starts: p2pnode daemon")
 			}
-			if r.Unsynced {
-				a.Note("no member or keeper was reached first, so the member's work since the last sync is void")
-			}
+			a.noteUnsynced(r.Unsynced)
 			a.noteMissing(r.Missing)
 			err = a.Result(r, func() error { return cmp.Or(a.printRemoval(r.Removal), a.printPending(r.WorkspaceStatus)) })
-			return cmp.Or(err, incomplete(args[0], r.WorkspaceStatus))
+			return cmp.Or(err, unfetched(r.Unfetched), incomplete(args[0], r.WorkspaceStatus))
 		})
 	cmd.Long = "Remove a person from all documents, as \"p2pnode doc revoke\" does for one. A person owns the documents\n" +
 		"that they have created, and only the recovery key takes those away, on an owner's device.\n\n" +
@@ -96,7 +96,9 @@ func workspaceSettleCommand(a *app) *cobra.Command {
 	var force bool
 	cmd := a.withKeyFile("settle WORKSPACE", "Pass all changes of members on to the documents now", 1,
 		func(cmd *cobra.Command, b *env.Backend, args []string, key string) error {
+			stop := a.showCatchUp(cmd.Context(), b)
 			s, err := b.SettleWorkspace(cmd.Context(), args[0], key, force)
+			stop()
 			return a.settled(args[0], s, err)
 		})
 	cmd.Long = "Catch up with the connected members, give all documents the workspace's members, and end as\n" +

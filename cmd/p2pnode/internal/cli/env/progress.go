@@ -59,6 +59,11 @@ func (a *Env) StartMeter(label string) *Meter {
 	return m
 }
 
+// ShowsProgress reports whether progress belongs on standard error.
+func (a *Env) ShowsProgress() bool {
+	return a.showsLine() || (a.progress == "plain" && !a.Quiet && !a.JSON)
+}
+
 // terminalOf returns the terminal that w writes to, or nil.
 func terminalOf(w io.Writer) *os.File {
 	w = terminal.Raw(w)
