@@ -32,6 +32,8 @@ type WorkspaceStatus struct {
 	Pending  []PendingDoc `json:"pending"`
 	// LostWork is as in Doc, for all documents. A removal leaves it out.
 	LostWork *LostWork `json:"lost_work,omitempty"`
+	// VoidRemovals lists the members that this node has removed or demoted in vain. A removal leaves it out.
+	VoidRemovals []Member `json:"void_removals,omitempty"`
 }
 
 // WorkspaceRemoval is the outcome of RevokeInWorkspace.
@@ -208,6 +210,12 @@ func workspaceStatus(ctx context.Context, _ *request, w *replica.Workspace) (any
 
 func fullStatusOf(ctx context.Context, w *replica.Workspace, pending []replica.PendingDoc) (WorkspaceStatus, error) {
 	status := workspaceStatusOf(pending)
+	void, err := w.VoidRemovals(ctx)
+	if err != nil {
+		return status, err
+	}
+	status.VoidRemovals = convert(void, memberOf)
+
 	lost, err := w.Index().LostWork(ctx)
 	if !lost.Empty() {
 		status.LostWork = new(lostWorkOf(lost))

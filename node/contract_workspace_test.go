@@ -33,6 +33,7 @@ func workspaceMethods() []method {
 		{"replica.Workspace.Rename", varies, with("plan", "roadmap")},
 		{"replica.Workspace.Settle", 0, with(replica.SettleOptions{})},
 		{"replica.Workspace.Unlist", mayFail, with("lost")},
+		{"replica.Workspace.VoidRemovals", 0, nil},
 		{"replica.Workspace.WaitKept", mayFail, nil},
 		{"replica.Workspace.Watch", varies | waits, nil},
 	}

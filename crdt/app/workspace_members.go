@@ -85,6 +85,13 @@ func (w *Workspace) Pending(ctx context.Context) ([]PendingDoc, error) {
 	return pendingOf(w.space.Pending(ctx))
 }
 
+// VoidRemovals returns the devices that this one has removed or demoted in vain, as when another manager has promoted
+// the member at the same time. They read on until a higher role removes them.
+func (w *Workspace) VoidRemovals(ctx context.Context) ([]string, error) {
+	devices, err := w.space.VoidRemovals(ctx)
+	return deviceKeys(devices), err
+}
+
 // RemoveOptions are the terms of [Workspace.Remove].
 type RemoveOptions struct {
 	Device bool   // the ID is that of one device, and the member's other devices stay

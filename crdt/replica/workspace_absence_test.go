@@ -178,3 +178,22 @@ func TestWorkspaceFindsAnUnlistedDocumentAfterARestart(t *testing.T) {
 		ann.hasPending(":recovery-key ")
 	})
 }
+
+func TestWorkspaceReportsAVoidRemoval(t *testing.T) {
+	inOffice(t, commit.Write, commit.Manage, func(t *testing.T, o *office) {
+		void := func() []crdt.Device { settle(); return must.Get(o.cem.acme().VoidRemovals(o.ctx)) }
+		must.Get(o.cem.acme().Index().SetRole(o.ctx, o.bob.Author(), commit.Read))
+		areDevices(t, "after a demotion", void())
+
+		offline(o.cem)
+		o.cem.dismiss(o.bob, nil)
+		must.Get(o.ann.acme().Index().SetRole(o.ctx, o.bob.Author(), commit.Manage))
+		o.cem.SetOnline(true)
+		areDevices(t, "after a concurrent promotion", void(), 2)
+
+		o.ann.dismiss(o.bob, nil)
+		areDevices(t, "after the owner's removal", void())
+		o.admit(o.bob, commit.Write)
+		areDevices(t, "after a new invitation", void())
+	})
+}

@@ -69,6 +69,16 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 	return list, nil
 }
 
+// VoidRemovals returns the members that this device has removed or demoted in vain, as when another manager has promoted
+// one at the same time. They have their roles in all documents, and read on, until a higher role removes them.
+func (w *Workspace) VoidRemovals(ctx context.Context) (members []crdt.Device, err error) {
+	err = w.call(ctx, "check", func(context.Context, *workspace.Listing) error {
+		members = w.space.team.Load().VoidRemovals(w.index.replica.author)
+		return nil
+	})
+	return members, err
+}
+
 // SettleOptions configure [Workspace.Settle].
 type SettleOptions struct {
 	// Key, if not nil, is the workspace's recovery key. It takes documents from their removed or demoted creators, and

@@ -73,6 +73,34 @@ func (t *Team) Role(device commit.Author) commit.Role {
 // Person returns the person of a present or former member's device, or zero if its claim is in doubt.
 func (t *Team) Person(device commit.Author) commit.Person { return t.view.Person(device) }
 
+// VoidRemovals returns the members that a device has removed or demoted in vain: they have a higher role than that
+// revocation and all later grants give them.
+func (t *Team) VoidRemovals(by commit.Author) roster.List {
+	return t.Members.Filter(func(m crdt.Device) bool {
+		for i := range t.amendments.Len() {
+			e := t.amendments.Entry(i)
+			if e.Author == by && e.Revocation != nil && e.Revocation.Names(m.Card) && !t.grantsSince(i, m) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// grantsSince reports whether an amendment, or one that follows it, gives a member at least its role. A grant by the
+// member itself does not count, since it would hide a void removal.
+func (t *Team) grantsSince(amendment int, m crdt.Device) bool {
+	gives := func(g commit.Grant) bool { return g.Card.Device == m.Card.Device && g.Role >= m.Role }
+	for i := amendment; i < t.amendments.Len(); i++ {
+		e := t.amendments.Entry(i)
+		isOwn := e.Author == m.Card.Device
+		if e.Past().Has(amendment) && !isOwn && slices.ContainsFunc(e.Grants, gives) {
+			return true
+		}
+	}
+	return false
+}
+
 func (t *Team) reads(device commit.Author) bool {
 	m, ok := t.Members.Find(device)
 	return ok && !m.Keeper

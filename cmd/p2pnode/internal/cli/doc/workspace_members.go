@@ -114,6 +114,10 @@ func (a *app) settled(workspace string, s control.WorkspaceStatus, err error) er
 	if err != nil {
 		return err
 	}
+	for _, m := range s.VoidRemovals {
+		a.Warn("your removal or demotion of %s is void: after a concurrent change of members, that device has the role %s and reads on; "+
+			"ask a higher role to repeat it", m.Author, m.Role)
+	}
 	a.noteLostWork(control.Doc{ID: workspace, LostWork: s.LostWork})
 	return cmp.Or(a.Result(s, func() error { return a.printPending(s) }), incomplete(workspace, s))
 }
