@@ -18,6 +18,8 @@ var (
 	ErrInWorkspace = replica.ErrInWorkspace
 	// ErrNoWorkspace means that a name, ID or ticket is that of a single document.
 	ErrNoWorkspace = replica.ErrNoWorkspace
+	// ErrHasDocs means that [App.Forget] was given a workspace: use [Workspace.Forget].
+	ErrHasDocs = replica.ErrHasDocs
 	// ErrUnreachable means that no member or keeper has answered.
 	ErrUnreachable = replica.ErrUnreachable
 )

@@ -17,10 +17,12 @@ import (
 // Opening the document again fetches it from peers.
 //
 // In a node's repo the bytes are erased from the database's files too.
+//
+// The error is [ErrHasDocs] for the index of a workspace whose documents are here: use [Workspace.Forget].
 func (r *Replica) Forget(ctx context.Context, nameOrID string) error {
-	d, _, err := r.find(nameOrID)
-	if err == nil && d == nil {
-		err = ErrUnknown
+	d, err := r.findLocal(ctx, nameOrID)
+	if err == nil && d.hasDocs(ctx) {
+		err = ErrHasDocs
 	}
 	if err == nil {
 		err = r.forget(ctx, d)
@@ -29,6 +31,41 @@ func (r *Replica) Forget(ctx context.Context, nameOrID string) error {
 		return fmt.Errorf("forget document %q: %w", HideTickets(nameOrID), err)
 	}
 	return nil
+}
+
+// findLocal takes the names that Open takes, but fetches nothing.
+func (r *Replica) findLocal(ctx context.Context, nameOrID string) (*Doc, error) {
+	if w, name := r.workspaceFor(ctx, nameOrID); w != nil {
+		l, err := w.listing(ctx)
+		if err != nil {
+			return nil, err
+		}
+		id, err := w.resolve(l, name)
+		if err != nil {
+			return nil, err
+		}
+		if w.local(ctx, id) == nil { // a forged entry must not lead to another document
+			return nil, ErrUnknown
+		}
+		nameOrID = id.String()
+	}
+
+	d, _, err := r.find(nameOrID)
+	if err == nil && d == nil {
+		err = ErrUnknown
+	}
+	return d, err
+}
+
+// hasDocs reports whether the document is the index of a workspace with documents on this device. A damaged index has
+// none, so that it can be forgotten and joined again.
+func (d *Doc) hasDocs(ctx context.Context) bool {
+	w := d.indexed()
+	if w == nil {
+		return false
+	}
+	l, err := w.listing(ctx)
+	return err == nil && len(w.present(ctx, l)) > 0
 }
 
 func (r *Replica) forget(ctx context.Context, d *Doc) error {

@@ -25,6 +25,8 @@ var (
 	ErrHeld = workspace.ErrHeld
 	// ErrInWorkspace means an attempt to change the members of one document of a workspace.
 	ErrInWorkspace = errors.New("the document has the members and keepers of its workspace; change them there")
+	// ErrHasDocs means an attempt to forget only the index of a workspace.
+	ErrHasDocs = errors.New("it is a workspace, whose documents would stay readable; forget it as a workspace")
 	// ErrNoWorkspace means that a document is not a workspace.
 	ErrNoWorkspace = errors.New("not a workspace")
 )

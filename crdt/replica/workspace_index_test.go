@@ -124,3 +124,13 @@ func TestOnlyTheWorkspaceChangesItsList(t *testing.T) {
 		edit(t, ann.open("acme/roadmap"), set("docs", 1))
 	})
 }
+
+func TestForgetLeavesNoDocumentWithoutItsWorkspace(t *testing.T) {
+	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
+		bob := o.bob.stopped(2)
+		defer bob.Close()
+		refuses(t, "the index", bob.Forget(o.ctx, "acme"), replica.ErrHasDocs)
+		o.expect("a document by its name", bob.Forget(o.ctx, "acme/plan"), nil)
+		o.expect("the index alone", bob.Forget(o.ctx, "acme"), nil)
+	})
+}

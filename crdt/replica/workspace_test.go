@@ -158,7 +158,7 @@ func TestWorkspaceServesNoRemovedCreator(t *testing.T) {
 		o.expect("add keeper", o.ann.acme().Index().AddKeeper(o.ctx, keeper.address()), nil)
 		settle()
 		offline(o.bob)
-		o.expect("forget", o.bob.Forget(o.ctx, "acme"), nil)
+		o.expect("forget", o.bob.acme().ForgetIndex(o.ctx), nil)
 		o.expect("edit", tryEdit(o.cem.open("acme/notes")), nil)
 		o.ann.dismiss(o.bob, nil)
 		settle()
