@@ -7,4 +7,9 @@ var ErrReserved = edit.ErrReserved
 
 // Reserve runs f. Meanwhile an edit or undo that touches one of these keys of the root map, or anything below it, fails
 // with [ErrReserved] and changes nothing.
-func (d *Doc) Reserve(keys []string, f func() error) error { return d.editor.Reserve(keys, f) }
+func (d *Doc) Reserve(keys []string, f func() error) error {
+	if f == nil {
+		return d.refuseNil()
+	}
+	return d.editor.Reserve(keys, f)
+}
