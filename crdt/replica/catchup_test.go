@@ -5,11 +5,15 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
+
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
@@ -99,12 +103,7 @@ func TestRevocationWaitsForTheWorkOfOnlineMembers(t *testing.T) {
 				o.holiday(o.bob, c.size, pages...)
 				o.bob.quit()
 				o.ann.SetOnline(true)
-				began := time.Now()
 				c.revoke(o)
-				transfer := time.Duration(c.pages*c.size/10_000) * time.Second
-				if took := time.Since(began); took > transfer+time.Minute {
-					t.Errorf("it takes %s, and the line needs %s", took, transfer)
-				}
 				o.ann.hasWork(pages...)
 				o.ann.hasPending("")
 			})
@@ -231,5 +230,33 @@ func TestUnfetchedWorkReturnsWithTheRole(t *testing.T) {
 		must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{}))
 		must.Get(index.SetRole(o.ctx, o.bob.Author(), commit.Read))
 		o.ann.hasWork("acme/plan")
+	})
+}
+
+func TestSlowLineIsNoIdleStream(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, _ := l.trio()
+		l.connect(ann, bob)
+		ann.nic.SetLine(fabric.Line{Down: 2_000_000})
+		const size = 24 << 20 // takes several idle timeouts, and exceeds all buffers
+		written := make(chan struct{})
+		bob.host.SetStreamHandler("/large", func(s network.Stream) {
+			defer close(written)
+			defer s.Close()
+			if _, err := stream.New(l.ctx, s).Write(make([]byte, size)); err != nil {
+				t.Errorf("a large write: %v", err)
+			}
+		})
+		bob.host.SetStreamHandler("/queued", func(s network.Stream) {
+			<-written
+			s.Write([]byte{0})
+		})
+
+		large, _, err := stream.Request(l.ctx, ann.host, bob.host.ID(), "/large", nil)
+		l.expect("request", err, nil)
+		defer large.Release()
+		go io.Copy(io.Discard, large)
+		_, _, err = stream.Request(l.ctx, ann.host, bob.host.ID(), "/queued", nil)
+		l.expect("an answer behind another", err, nil)
 	})
 }

@@ -64,8 +64,8 @@ type Removal struct {
 //
 // A removal voids the target's commits that this node lacks. So Remove first waits for the versions that the online members
 // report: see [Replica.CatchUpProgress]. It gives up on a member after 30 seconds of failures, on the target after two
-// minutes, and on the others after 30 minutes: see [Removal.Unfetched]. If ctx ends first, nobody is removed. It then fetches
-// the target's attachments for up to 30 seconds.
+// minutes, and on the others after 30 minutes: see [Removal.Unfetched]. If ctx ends first, nobody is removed; the target
+// gets at most half of that time. Remove then fetches the target's attachments for up to 30 seconds.
 //
 // Remove cancels this node's open tickets, as does every manager that receives the removal. Repeating it with an earlier
 // cut voids more.

@@ -123,6 +123,7 @@ func (c *CatchUp) Ask(ctx context.Context, members []Member) {
 	asks.SetLimit(asksMax)
 	for _, m := range members {
 		asks.Go(func() error {
+			defer keepAlive(ctx, m)()
 			if m.Ask(ctx) {
 				c.mu.Lock()
 				defer c.mu.Unlock()
@@ -134,19 +135,25 @@ func (c *CatchUp) Ask(ctx context.Context, members []Member) {
 	_ = asks.Wait() // none fails
 }
 
+func keepAlive(ctx context.Context, to Connection) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { to.KeepAlive(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
 // Fetch waits for the reported versions of some documents. The error is that of ctx.
 //
 // Most members have the same commits, so they take turns, in the order of their answers. Those who leave come last, and
 // so need their short time only for the work that nobody else has.
 func (c *CatchUp) Fetch(ctx context.Context, docs []commit.ID) error {
-	var keepAlives sync.WaitGroup
-	defer keepAlives.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	for _, s := range c.sources {
 		c.want(s, docs)
 		if len(s.queue) > 0 {
-			keepAlives.Go(func() { s.KeepAlive(ctx) })
+			defer keepAlive(ctx, s)()
 		}
 	}
 
@@ -182,9 +189,9 @@ func (c *CatchUp) lacks(s *source, doc commit.ID) bool {
 }
 
 // drain pulls a member's queue until it is empty, or patience or the limit is used up. It returns the time taken.
-func (c *CatchUp) drain(caller context.Context, s *source, limit time.Duration) time.Duration {
+func (c *CatchUp) drain(ctx context.Context, s *source, limit time.Duration) time.Duration {
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(caller, limit)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	var end time.Time // of patience
@@ -194,7 +201,7 @@ func (c *CatchUp) drain(caller context.Context, s *source, limit time.Duration) 
 			break
 		}
 		if moved || end.IsZero() {
-			n, end = 0, time.Now().Add(share(caller, patience))
+			n, end = 0, time.Now().Add(patience)
 		}
 
 		waiting, stop := context.WithDeadline(ctx, end)
