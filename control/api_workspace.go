@@ -23,7 +23,7 @@ type WorkspaceDoc struct {
 // PendingDoc is a document that a change of its workspace's members has not reached.
 type PendingDoc struct {
 	WorkspaceDoc
-	Need string `json:"need"` // fetch, index, manager, owner, recovery-key or copy
+	Need string `json:"need"` // fetch, index, manager, owner, recovery-key, copy or work
 }
 
 // WorkspaceStatus says whether all documents have the members of their workspace, on this node.
@@ -32,6 +32,8 @@ type WorkspaceStatus struct {
 	Pending  []PendingDoc `json:"pending"`
 	// LostWork is as in Doc, for all documents. A removal leaves it out.
 	LostWork *LostWork `json:"lost_work,omitempty"`
+	// VoidRemovals lists the members that this node has removed or demoted in vain. A removal leaves it out.
+	VoidRemovals []Member `json:"void_removals,omitempty"`
 }
 
 // WorkspaceRemoval is the outcome of RevokeInWorkspace.
@@ -85,7 +87,9 @@ func (c *Client) WatchWorkspace(ctx context.Context, workspace string) iter.Seq2
 func (c *Client) RevokeInWorkspace(ctx context.Context, workspace, member, key string, device bool) (WorkspaceRemoval, error) {
 	form := url.Values{"workspace": {workspace}, "member": {member}, "key": {key}}
 	setFlag(form, "device", device)
-	return postForm[WorkspaceRemoval](ctx, c, "workspace/revoke", form)
+	r, err := postForm[WorkspaceRemoval](ctx, c, "workspace/revoke", form)
+	r.Removal.Unsynced = r.Unsynced // JSON fills only the outer field
+	return r, err
 }
 
 // WorkspaceStatus lists the documents that a change of members has not reached.
@@ -201,7 +205,17 @@ func workspaceStatus(ctx context.Context, _ *request, w *replica.Workspace) (any
 	if err != nil {
 		return nil, err
 	}
+	return fullStatusOf(ctx, w, pending)
+}
+
+func fullStatusOf(ctx context.Context, w *replica.Workspace, pending []replica.PendingDoc) (WorkspaceStatus, error) {
 	status := workspaceStatusOf(pending)
+	void, err := w.VoidRemovals(ctx)
+	if err != nil {
+		return status, err
+	}
+	status.VoidRemovals = convert(void, memberOf)
+
 	lost, err := w.Index().LostWork(ctx)
 	if !lost.Empty() {
 		status.LostWork = new(lostWorkOf(lost))
@@ -214,10 +228,11 @@ func workspaceSettle(ctx context.Context, r *request, w *replica.Workspace) (any
 	if r.err != nil {
 		return nil, r.err
 	}
-	if _, err := w.Settle(ctx, o); err != nil {
+	pending, err := w.Settle(ctx, o)
+	if err != nil {
 		return nil, err
 	}
-	return workspaceStatus(ctx, r, w)
+	return fullStatusOf(ctx, w, pending)
 }
 
 func workspaceWaitKept(ctx context.Context, _ *request, w *replica.Workspace) (any, error) {

@@ -63,6 +63,7 @@ const (
 	NeedOwner   = replica.NeedOwner   // an owner must come online
 	NeedKey     = replica.NeedKey     // an owner must call Settle with the recovery key
 	NeedCopy    = replica.NeedCopy    // a demotion or removal has voided its entry: copy its content, and forget it
+	NeedWork    = replica.NeedWork    // it is among Revoked.Unfetched; only Remove reports that
 )
 
 // PendingDoc is a document that a change of members has not reached.
@@ -82,6 +83,13 @@ func pendingOf(list []replica.PendingDoc, err error) (docs []PendingDoc, _ error
 // there are none. Until then, their edits fail with [ErrHeld].
 func (w *Workspace) Pending(ctx context.Context) ([]PendingDoc, error) {
 	return pendingOf(w.space.Pending(ctx))
+}
+
+// VoidRemovals returns the devices that this one has removed or demoted in vain, as when another manager has promoted
+// the member at the same time. They read on until a higher role removes them.
+func (w *Workspace) VoidRemovals(ctx context.Context) ([]string, error) {
+	devices, err := w.space.VoidRemovals(ctx)
+	return deviceKeys(devices), err
 }
 
 // RemoveOptions are the terms of [Workspace.Remove].

@@ -52,13 +52,16 @@ func (p *person) dismiss(who *person, key *replica.RecoveryKey) {
 	p.l.expect("remove", err, nil)
 }
 
+func needsOf(pending []replica.PendingDoc) (text string) {
+	for _, d := range pending {
+		text += fmt.Sprintf("%s:%s ", d.Name, d.Need)
+	}
+	return text
+}
+
 func (p *person) hasPending(want string) {
 	p.l.t.Helper()
-	var got string
-	for _, d := range must.Get(p.acme().Pending(p.l.ctx)) {
-		got += fmt.Sprintf("%s:%s ", d.Name, d.Need)
-	}
-	if got != want {
+	if got := needsOf(must.Get(p.acme().Pending(p.l.ctx))); got != want {
 		p.l.t.Errorf("pending: %q, want %q", got, want)
 	}
 }
@@ -155,7 +158,7 @@ func TestWorkspaceServesNoRemovedCreator(t *testing.T) {
 		o.expect("add keeper", o.ann.acme().Index().AddKeeper(o.ctx, keeper.address()), nil)
 		settle()
 		offline(o.bob)
-		o.expect("forget", o.bob.Forget(o.ctx, "acme"), nil)
+		o.expect("forget", o.bob.acme().ForgetIndex(o.ctx), nil)
 		o.expect("edit", tryEdit(o.cem.open("acme/notes")), nil)
 		o.ann.dismiss(o.bob, nil)
 		settle()
@@ -238,7 +241,7 @@ func TestWorkspaceIgnoresForgedEntries(t *testing.T) {
 		diary := must.Get(o.ann.CreatePrivate(o.ctx, "diary", replica.PrivateOptions{Recovery: o.key.Card()}))
 		bait := must.Get(o.bob.CreatePrivate(o.ctx, "", replica.PrivateOptions{Recovery: o.key.Card(), Members: []commit.Grant{{Card: o.ann.Card(), Role: commit.Write}}}))
 		plan := o.bob.open("acme/plan").ID()
-		edit(t, o.bob.acme().Index(), func(tx *crdt.Tx) {
+		o.bob.forge(func(tx *crdt.Tx) {
 			docs := tx.Map("docs")
 			for name, id := range map[string]commit.ID{"diary": diary.ID(), "bait": bait.ID(), "lost": {1}} {
 				docs.Map(id.String()).Set("name", name)
