@@ -148,22 +148,19 @@ func TestFewWritersSupplyAMissingKey(t *testing.T) {
 	})
 }
 
-// dialOnly is a Locator that finds no address.
-type dialOnly struct{ host *host.Host }
+// dialOnly is a Locator that finds no address. lab.person sets its host.
+type dialOnly struct{ host host.Host }
 
 func (dialOnly) Met(context.Context, commit.ID, peer.ID) error { return nil }
 func (d dialOnly) Dial(ctx context.Context, who peer.AddrInfo, _ func(commit.ID) bool) error {
-	return redial.Dial(ctx, *d.host, who)
+	return redial.Dial(ctx, d.host, who)
 }
 func (dialOnly) Find(context.Context, peer.ID, func(commit.ID) bool) ([]ma.Multiaddr, error) {
 	return nil, nil
 }
 
 func (l *lab) dialling(n byte, store ds.Batching) *person {
-	d := dialOnly{new(host.Host)}
-	p := l.person(n, replica.Options{Locator: d, Store: store})
-	*d.host = p.host // before virtual time moves on to the first dial
-	return p
+	return l.person(n, replica.Options{Locator: new(dialOnly), Store: store})
 }
 
 func TestMembersPassOnAndRememberAddresses(t *testing.T) {

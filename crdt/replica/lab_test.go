@@ -109,6 +109,9 @@ func (l *lab) person(n byte, o replica.Options) *person {
 	}
 	o.Key, o.Store, o.Host, o.Judge = keyOf(n), p.store, p.host, p.judge
 	o.Topics = &station{hub: &l.hub, host: p.host}
+	if locator, ok := o.Locator.(*dialOnly); ok {
+		locator.host = p.host
+	}
 	var err error
 	if p.Replica, err = replica.Open(l.ctx, o); err != nil {
 		l.t.Fatal(err)
