@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/node/internal/access/once"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
@@ -65,7 +66,7 @@ func (n *Node) checkSource(ctx context.Context, start, root cid.Cid) error {
 	}
 
 	source := n.holders.SourceOf(ctx, start)
-	isForeign := sync.OnceValue(func() bool { return source.Unknown && hasPublicSource(start) })
+	isForeign := once.Value(func() bool { return source.Unknown && hasPublicSource(start) })
 	return n.checkLinks(ctx, root, func(c cid.Cid) bool {
 		if c == start {
 			return true

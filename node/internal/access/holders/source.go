@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access/once"
 )
 
 // A Source is the origin of a private root. A pin of that root publishes the private blocks of the same origin, and no
@@ -84,9 +84,10 @@ func (h *Holders) issuerResends(ctx context.Context, t *heldTicket) (sent func(c
 	session := h.net.Exchange.Session(ctx)
 	session.Restrict(func(p peer.ID) bool { return p == t.Peer.ID })
 	session.SearchBy(t.key)
-	greet := sync.OnceFunc(func() {
+	greet := once.Value(func() struct{} {
 		h.meetIssuer(t)
 		h.greet(ctx, t.Peer, t)
+		return struct{}{}
 	})
 	return func(c cid.Cid) bool {
 		greet()
