@@ -75,6 +75,7 @@ func withheld(m *member, f *file) bool {
 // browse lets the gateway search the network, where it must not use the member's tickets.
 func browse(m *member, f *file) {
 	p := lastBlock(f)
+	m.known.add(p) // the visitor has named it, and the node looks for a public copy
 	if w := m.request(p, "", denialTime); bytes.Contains(w.Body.Bytes(), p.RawData()) {
 		violate(gatewayWithholds, "the %s's gateway sent %s", m.name, p)
 	}

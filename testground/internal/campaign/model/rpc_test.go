@@ -140,6 +140,7 @@ func unpinDirect(m *member, _ *file) {
 // that it has stayed private.
 func probeByRPC(m *member, f *file) {
 	p := lastBlock(f)
+	m.known.add(p) // the client has named it, and the node looks for a public copy
 	parent := recordCid(m.putRecord(p.Cid())).String()
 	for _, call := range []string{"block/get?arg=" + p.Cid().String(), "pin/add?r=false&arg=" + p.Cid().String(), "pin/add?arg=" + parent, "dag/export?arg=" + parent} {
 		if _, err := m.rpc(call + "&timeout=" + denialTime.String()); err == nil {
