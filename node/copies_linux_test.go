@@ -13,8 +13,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/fsio/dirlock"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // copyOver copies one folder's files over another's, with links as links.
@@ -108,6 +110,16 @@ func TestAWriterWithoutALockIsNoticed(t *testing.T) {
 	}
 }
 
+// rollBack copies an older repo over a newer one, whose blocks stay in a further segment.
+func rollBack(t *testing.T, dir, older string) {
+	segments, _ := filepath.Glob(filepath.Join(dir, repo.SegmentsFolder, "*.car"))
+	last := slices.Max(segments)
+	if err := os.Rename(last, strings.TrimSuffix(last, "1.car")+"2.car"); err != nil {
+		t.Fatal(err)
+	}
+	copyOver(t, older, dir)
+}
+
 // The older copy has no label for the private blocks that the newer one leaves in further segments.
 func TestARollbackPublishesNoPrivateBlock(t *testing.T) {
 	dir, _, _ := repoWithPin(t)
@@ -119,12 +131,7 @@ func TestARollbackPublishesNoPrivateBlock(t *testing.T) {
 	if err := errors.Join(err, n.Close()); err != nil {
 		t.Fatal(err)
 	}
-	segments, _ := filepath.Glob(filepath.Join(dir, repo.SegmentsFolder, "*.car"))
-	last := slices.Max(segments)
-	if err := os.Rename(last, strings.TrimSuffix(last, "1.car")+"2.car"); err != nil {
-		t.Fatal(err)
-	}
-	copyOver(t, older, dir)
+	rollBack(t, dir, older)
 
 	for range 2 {
 		n = mustOpen(t, dir)
@@ -139,6 +146,33 @@ func TestARollbackPublishesNoPrivateBlock(t *testing.T) {
 		}
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// After a rollback, neither a lost share nor a stranger's cached record has a root or a label in the state.
+func TestAPinAfterARollbackPublishesNoLostShare(t *testing.T) {
+	ctx, older := t.Context(), t.TempDir()
+	dir, _, _ := repoWithPin(t)
+	copyOver(t, dir, older)
+
+	n := mustOpen(t, dir)
+	salary := addText(t, n, "salary", sharedAs("pay"))
+	record := recordOf(salary)
+	writer := n.NewBlockWriter()
+	must.Succeed(t, writer.Put(ctx, record), writer.Flush(ctx))
+	writer.Close()
+	must.Succeed(t, n.Close())
+	rollBack(t, dir, older)
+
+	restored := online(t, node.Options{Offline: true})
+	must.Get(restored.Restore(ctx, []string{dir}, node.RestoreOptions{}))
+	for way, n := range map[string]*node.Node{"rolled back": mustOpen(t, dir), "restored from that": restored} {
+		if err := errorOf(n.Pin(ctx, unixfs.Path{Root: record.Cid()}, "", nil)); !errors.Is(err, node.ErrPrivate) {
+			t.Errorf("%s: got %v, want ErrPrivate", way, err)
+		}
+		if isPublic(t, n, salary) {
+			t.Errorf("%s: the lost share is public", way)
 		}
 	}
 }

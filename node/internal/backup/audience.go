@@ -42,6 +42,8 @@ func (r *restore) relabel(ctx context.Context) error {
 			r.Labels.Withhold(c)
 		case len(r.repos) == 0:
 			r.Labels.SetApart(c)
+		default:
+			r.Labels.DoubtRestored(c)
 		}
 		if (i+1)%relabelledMax == 0 {
 			if err := r.Labels.Save(ctx); err != nil {

@@ -20,8 +20,8 @@ import (
 type Source struct {
 	// Includes reports whether a private block has that origin. It is safe for concurrent use.
 	Includes func(cid.Cid) bool
-	// Unknown means that no root or ticket accounts for the root's label. A rollback also gives such labels to cached
-	// blocks, so the root may be a stranger's.
+	// Unknown means that no root or ticket accounts for the root's label. A rollback with release 0.5.0 gave such labels
+	// to cached blocks too, so the root may be a stranger's.
 	Unknown bool
 }
 
@@ -57,9 +57,14 @@ func (h *Holders) SourceOf(ctx context.Context, root cid.Cid) Source {
 	if label != (labels.Scope{}) {
 		return Source{Includes: sameLabel}
 	}
+
+	unknown := !h.o.Labels.Ticketed(ctx, root)
+	if unknown && h.o.Labels.IsDoubted(root) {
+		return none
+	}
 	return Source{
 		Includes: func(c cid.Cid) bool { return sameLabel(c) && h.shareWith(ctx, c) == nil },
-		Unknown:  !h.o.Labels.Ticketed(ctx, root),
+		Unknown:  unknown,
 	}
 }
 

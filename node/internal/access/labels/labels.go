@@ -106,7 +106,7 @@ func (l *Labels) Empty() bool {
 // Scope returns the label of a block, which need not be stored, and whether the block is private. It walks no root.
 func (l *Labels) Scope(c cid.Cid) (s Scope, private bool) {
 	s, labelled := l.label(c)
-	return s, labelled && !l.isPublic(c)
+	return s.effective(), labelled && !l.isPublic(c)
 }
 
 // Exposed reports whether a block has a label that a public root overrides.
@@ -144,7 +144,7 @@ func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) {
 	for _, c := range cids {
 		old, labelled := l.label(c)
 		takesFromTicket := s.IsAttachment() && !old.IsAttachment() && old != Withheld()
-		keepsLabel := labelled && (old == s || old == Scope{} || takesFromTicket)
+		keepsLabel := labelled && (old == s || old.isOwn() || takesFromTicket)
 		if keepsLabel || l.stored(ctx, c) {
 			continue
 		}

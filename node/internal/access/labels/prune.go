@@ -172,7 +172,7 @@ func (l *Labels) condemn(labels map[string]Scope) (due []string) {
 			since = l.begun
 		}
 		condemned[hash] = since
-		if oldest[s] == 0 || oldest[s] > since {
+		if use := oldest[s.effective()]; use == 0 || use > since {
 			due = append(due, hash)
 		}
 	}

@@ -91,7 +91,7 @@ func (l *Labels) Protect(ctx context.Context, root cid.Cid) error {
 
 func (l *Labels) unprotected(c cid.Cid) bool {
 	s, labelled := l.label(c)
-	return !labelled || s == Withheld()
+	return !labelled || s == Withheld() || s == doubted()
 }
 
 // ProtectBlocks is Protect for single blocks. It overwrites the slice cids.

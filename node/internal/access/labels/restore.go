@@ -23,10 +23,33 @@ func KeepLabels(ctx context.Context, newer ds.Write, older ds.Read) error {
 	return nil
 }
 
+// doubted is the label of a block that may be a lost share's or a stranger's. It acts as the zero Scope, except that
+// the block's links prove no common origin. An earlier release takes it for a forgotten ticket's.
+func doubted() Scope { return Scope{3} }
+
+// effective returns the Scope as which a label acts.
+func (s Scope) effective() Scope {
+	if s == doubted() {
+		return Scope{}
+	}
+	return s
+}
+
+// IsDoubted reports whether a rollback or a restore has lost the origin of a block.
+func (l *Labels) IsDoubted(c cid.Cid) bool {
+	s, _ := l.label(c)
+	return s == doubted()
+}
+
 // Doubt labels stored blocks that no public root reaches, and whose labels may have been lost. The labels reach the
 // disk with Save.
 func (l *Labels) Doubt(cids ...cid.Cid) {
-	l.replace(cids, Scope{}, func(old Scope) bool { return old == noLabel() })
+	l.replace(cids, doubted(), func(old Scope) bool { return old == noLabel() })
+}
+
+// DoubtRestored is Doubt for blocks that Hide has labelled, and that no restored root reaches.
+func (l *Labels) DoubtRestored(cids ...cid.Cid) {
+	l.replace(cids, doubted(), Scope.isOwn)
 }
 
 // Saved is the labels of another repo.
@@ -68,7 +91,7 @@ func (l *Labels) Adopt(from Saved, restored []cid.Cid) {
 }
 
 func (s Scope) isOwn() bool {
-	return s == Scope{}
+	return s.effective() == Scope{}
 }
 
 // Withhold changes the label of blocks that Hide has labelled to Withheld. The labels reach the disk with Save.
