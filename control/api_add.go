@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -272,7 +273,7 @@ func recordedTime(h *tar.Header) time.Time {
 // addEntry adds a file or link. A mode or time of zero is not recorded.
 func addEntry(ctx context.Context, a *node.Adder, files lentFiles, name string, h *tar.Header, r io.Reader) (unixfs.Link, error) {
 	a.Remove(name)
-	if _, stored := h.PAXRecords[paxCid]; stored {
+	if _, stored := h.PAXRecords[adapter.PAXCid]; stored {
 		return unixfs.Link{}, addStored(a, name, h)
 	}
 	switch h.Typeflag {

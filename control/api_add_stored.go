@@ -7,26 +7,20 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
-)
-
-// The PAX records of a tar entry that stands for a stored DAG.
-const (
-	paxCid   = "P2PNODE.cid"
-	paxTsize = "P2PNODE.tsize"
 )
 
 // StoredHeader returns the tar entry that puts a file or folder of a live share's last version into the next one. It
 // needs the item's Name, Cid and Tsize. The add reports no item for it.
 func StoredHeader(it Item) *tar.Header {
-	return &tar.Header{Name: it.Name, Typeflag: tar.TypeReg, Format: tar.FormatPAX,
-		PAXRecords: map[string]string{paxCid: it.Cid, paxTsize: strconv.FormatUint(it.Tsize, 10)}}
+	return adapter.StoredHeader(it.Name, it.Cid, it.Tsize)
 }
 
 func addStored(a *node.Adder, name string, h *tar.Header) error {
-	c, badCid := cid.Decode(h.PAXRecords[paxCid])
-	tsize, badSize := strconv.ParseUint(h.PAXRecords[paxTsize], 10, 63)
+	c, badCid := cid.Decode(h.PAXRecords[adapter.PAXCid])
+	tsize, badSize := strconv.ParseUint(h.PAXRecords[adapter.PAXTsize], 10, 63)
 	err := cmp.Or(badCid, badSize)
 	if err == nil {
 		err = a.Link(name, unixfs.Link{Cid: c, Tsize: tsize})

@@ -18,21 +18,25 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
-	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/internal/content/denylist"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-func denying(t *testing.T, rules ...string) *node.Node {
+// lists offers denylists to a gateway, as a node does.
+type lists struct{ *denylist.Lists }
+
+func (l lists) CheckPath(p unixfs.Path) error {
+	return l.Lists.CheckPath(p.Root, strings.Join(p.Segments, "/"))
+}
+
+func denying(t *testing.T, rules ...string) lists {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "test.deny")
 	if err := os.WriteFile(file, []byte(strings.Join(rules, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n, err := node.Open(t.Context(), node.Options{Offline: true, Denylists: []string{file}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { n.Close() })
-	return n
+	return lists{must.Get(denylist.Open(denylist.Options{Paths: []string{file}}))}
 }
 
 const secret = "the denied bytes"

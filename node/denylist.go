@@ -12,8 +12,8 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/denylist"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
-	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 

@@ -26,10 +26,6 @@ func (h Handle[API]) internalAPI() API { return h.api }
 // Of returns the internal API of a node. That of a public view has the view's access rule.
 func Of[API any](node interface{ internalAPI() API }) API { return node.internalAPI() }
 
-// PAXChangeTime is a record of a lent file's tar entry. The add fails unless the file has that change time, in Unix
-// nanoseconds, after it was read.
-const PAXChangeTime = "P2PNODE.ctime"
-
 // ErrMFSChanged means that the root of MFS is no longer the one that SetMFSRoot was to replace.
 var ErrMFSChanged = errors.New("the root of MFS has changed")
 

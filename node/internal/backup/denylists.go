@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/p2pnode/p2pnode/internal/content/denylist"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
-	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
 )
 
 // A backup has the blocks that the node's denylists deny, so it has the lists too. Otherwise a move or a restore would

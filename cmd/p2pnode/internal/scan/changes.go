@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 )
@@ -59,7 +58,7 @@ func (c *changes) pack(ctx context.Context, at string, n, last *Node, bound bool
 		return n, nil
 	}
 	if n.Cid != "" {
-		return n, c.out.WriteHeader(control.StoredHeader(control.Item{Name: at, Cid: n.Cid, Tsize: n.Tsize}))
+		return n, c.out.WriteHeader(adapter.StoredHeader(at, n.Cid, n.Tsize))
 	}
 
 	// The node must be read from the disk, which may have changed since the scan.

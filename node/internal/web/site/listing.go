@@ -15,9 +15,9 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/content/denylist"
 	"github.com/p2pnode/p2pnode/internal/content/webfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/archive"
-	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )

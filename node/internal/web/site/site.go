@@ -25,8 +25,8 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/p2pnode/p2pnode/internal/content/denylist"
 	"github.com/p2pnode/p2pnode/internal/content/webpage"
-	"github.com/p2pnode/p2pnode/node/internal/access/denylist"
 	"github.com/p2pnode/p2pnode/node/internal/web/zipfile"
 	"github.com/p2pnode/p2pnode/unixfs"
 )

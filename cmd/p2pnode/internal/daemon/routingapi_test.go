@@ -1,4 +1,4 @@
-package routingapi_test
+package daemon_test
 
 import (
 	"context"
@@ -27,7 +27,7 @@ func open(t *testing.T, o node.Options) *node.Node {
 	return n
 }
 
-func serve(t *testing.T, n *node.Node, shows bool) string {
+func serveRouter(t *testing.T, n *node.Node, shows bool) string {
 	s := httptest.NewServer(routingapi.New(n, func(context.Context, ma.Multiaddr) bool { return shows }))
 	t.Cleanup(s.Close)
 	return s.URL
@@ -43,7 +43,7 @@ func TestClientWithoutDHT(t *testing.T) {
 	router := open(t, node.Options{Bootstrap: hub.Addrs()})
 	c := add(t, router, "text", node.AddOptions{})
 	theirs := must.Get(router.PublishName(ctx, c.String(), node.PublishOptions{}))
-	n := open(t, node.Options{Routers: []string{serve(t, router, true)}, ProviderSubnets: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}})
+	n := open(t, node.Options{Routers: []string{serveRouter(t, router, true)}, ProviderSubnets: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}})
 
 	if path, err := n.ResolveName(ctx, theirs.Name, node.ResolveOptions{}); path != "/ipfs/"+c.String() {
 		t.Errorf("resolved to %q: %v", path, err)
@@ -70,7 +70,7 @@ func TestAnswersToStrangers(t *testing.T) {
 	n := open(t, node.Options{Denylists: []string{list}, Bootstrap: issuer.Addrs()})
 	received := add(t, issuer, "received", node.AddOptions{Share: &node.ShareOptions{}})
 	must.Get(n.OpenTicket(t.Context(), must.Get(issuer.Ticket(t.Context(), received))))
-	url, id := serve(t, n, false)+"/routing/v1/", n.ID().String()
+	url, id := serveRouter(t, n, false)+"/routing/v1/", n.ID().String()
 	for _, x := range []struct {
 		method, path string
 		status       int

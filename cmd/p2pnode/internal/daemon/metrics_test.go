@@ -1,4 +1,4 @@
-package metrics_test
+package daemon_test
 
 import (
 	"bytes"
@@ -23,8 +23,8 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// open returns a server of the metrics of a node that has one file and no peers.
-func open(t *testing.T) *httptest.Server {
+// serveMetrics returns a server of the metrics of a node that has one file and no peers.
+func serveMetrics(t *testing.T) *httptest.Server {
 	t.Helper()
 	m := metrics.New("v1")
 	m.Folders(func(context.Context) ([]folders.Report, error) {
@@ -69,7 +69,7 @@ func get(t *testing.T, url string) (status int, body []byte) {
 // TestMetrics: what is served is as Prometheus wants it, and has the counters of the node, of libp2p, Go and
 // the process.
 func TestMetrics(t *testing.T) {
-	s := open(t)
+	s := serveMetrics(t)
 	_, text := get(t, s.URL+"/metrics")
 	problems, err := promlint.New(bytes.NewReader(text)).Lint()
 	if err != nil {
@@ -94,19 +94,19 @@ func TestMetrics(t *testing.T) {
 }
 
 func TestManualTable(t *testing.T) {
-	_, text := get(t, open(t).URL+"/metrics")
+	_, text := get(t, serveMetrics(t).URL+"/metrics")
 	rows := [][]string{{"name and labels", "type", "meaning"}}
 	family := regexp.MustCompile(`# HELP (p2pnode_\w+) (.*)\n# TYPE \w+ (\w+)\n\w+(\{.*\})?`)
 	values := regexp.MustCompile(`(,le)?=".*?"`) // and a histogram's bucket
 	for _, m := range family.FindAllStringSubmatch(string(text), -1) {
 		rows = append(rows, []string{doctable.Code(m[1] + values.ReplaceAllString(m[4], "")), m[3], m[2]})
 	}
-	doctable.Check(t, "../../../../../docs/reference/counters.md", "metrics", rows)
+	doctable.Check(t, "../../../../docs/reference/counters.md", "metrics", rows)
 }
 
 // TestHealth: a node that knows nobody is alive, and not ready.
 func TestHealth(t *testing.T) {
-	s := open(t)
+	s := serveMetrics(t)
 	if status, body := get(t, s.URL+"/healthz"); status != http.StatusOK {
 		t.Errorf("healthz: %d %s", status, body)
 	}
@@ -117,11 +117,11 @@ func TestHealth(t *testing.T) {
 
 // The dashboard and the alerts select series, and labels, that a node really serves.
 func TestQueriedSeriesExist(t *testing.T) {
-	_, served := get(t, open(t).URL+"/metrics")
+	_, served := get(t, serveMetrics(t).URL+"/metrics")
 	selector := regexp.MustCompile(`\b((?:p2pnode|process|go|libp2p)_\w+)(\{.*?\})?`)
 	label := regexp.MustCompile(`(\w+)(?:="\w+"|=)`) // with its value, if the match is exact
 	for _, name := range []string{"grafana.json", "alerts.yaml"} {
-		text, err := os.ReadFile("../../../../../deploy/" + name)
+		text, err := os.ReadFile("../../../../deploy/" + name)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,9 +1,11 @@
-package manual
+package app_test
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -44,10 +46,13 @@ func snippet(ctx context.Context, dir string, send func(string), draw func(...an
 
 func TestReadmeSnippet(t *testing.T) {
 	const loopback = `Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true`
-	source := strings.NewReplacer("\n\t", "\n", loopback, "").Replace(read(t, "testground/internal/campaign/manual/snippet_test.go"))
-	if got := blocks(read(t, "README.md"), "go"); len(got) != 1 || !strings.Contains(source, got[0]) {
-		t.Errorf("the README's Go code is not an excerpt of snippet: %q", got)
+	source := strings.NewReplacer("\n\t", "\n", loopback, "").Replace(string(must(os.ReadFile("readme_test.go"))))
+	readme := string(must(os.ReadFile("../../README.md")))
+	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```").FindAllStringSubmatch(readme, -1)
+	if len(blocks) != 1 || !strings.Contains(source, blocks[0][1]) {
+		t.Errorf("the README's Go code is not an excerpt of snippet: %q", blocks)
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var ticket, drawn string
