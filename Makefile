@@ -7,6 +7,8 @@ size = $(if $(SIZE),$1,$2)
 FUZZTIME ?= $(call size,1x,20s)
 # The benchmarks against other programs are a module of their own, which ./... leaves out.
 RIVALS = testground/internal/bench/rivals
+# A plain go test ./... builds no campaign. Every target here does, but for test.
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -tags=campaign
 
 .PHONY: check test release race fuzz bench bench-exchange bench-crdt attacks attacks-smoke reach versus interop durability faults soak broken exact converge systems operate model events growth nightly
 
@@ -22,7 +24,7 @@ check: ## required for every commit
 	$(GO) -C $(RIVALS) test ./...
 
 test:
-	$(GO) test ./...
+	$(GO) test -tags= ./...
 	$(GO) -C $(RIVALS) test ./...
 
 # make release VERSION=0.5.0 puts archives, packages for Linux and checksums into dist/.
@@ -107,7 +109,7 @@ bench:
 .PHONY: manual recording
 manual:
 	P2PNODE_REWRITE=1 $(GO) test -p 1 -count=1 -run '^TestManualTable$$' ./control ./cmd/p2pnode/internal/cli \
-		./cmd/p2pnode/internal/daemon/config ./cmd/p2pnode/internal/daemon/metrics
+		./cmd/p2pnode/internal/daemon/config ./cmd/p2pnode/internal/daemon
 
 # The README's recording of share and get.
 recording:

@@ -16,21 +16,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
-// eventually waits until check passes. The limit allows for a control plane that starts on a busy machine.
-func eventually(t *testing.T, what string, check func() error) {
-	t.Helper()
-	late, period := time.After(5*time.Minute), time.Tick(time.Second)
-	for err := check(); err != nil; err = check() {
-		select {
-		case <-period:
-		case <-late:
-			t.Fatalf("wait until %s: %v", what, err)
-		}
-	}
-}
+// clusterPatience allows for a control plane that starts on a busy machine.
+const clusterPatience = 5 * time.Minute
 
 // controlPlane is etcd, the API server and the controllers of Kubernetes, in a network namespace with only loopback.
 // It has no scheduler and no kubelet: pods are admitted and created, and never run.
@@ -116,7 +107,7 @@ func (c *controlPlane) kubectl(stdin string, args ...string) string {
 // await waits until kubectl prints want.
 func (c *controlPlane) await(want string, args ...string) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("kubectl %s prints %q", args, want), func() error {
+	testbed.Retry(c.t, clusterPatience, fmt.Sprintf("kubectl %s prints %q", args, want), func() error {
 		got, err := c.try("", args...)
 		if err == nil && got != want {
 			return fmt.Errorf("it prints %q", got)

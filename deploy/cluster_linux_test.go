@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 )
 
@@ -50,7 +51,7 @@ func TestCluster(t *testing.T) {
 		p.mustBeHealthy()
 	}
 	for _, p := range k.pods {
-		eventually(t, p.name+" knows both other bootstrap peers", func() error {
+		testbed.Retry(t, clusterPatience, p.name+" knows both other bootstrap peers", func() error {
 			_, err := p.exec(time.Minute, nil, "p2pnode", "status", "--min-peers", "2")
 			return err
 		})

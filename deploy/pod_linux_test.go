@@ -17,6 +17,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
@@ -197,7 +198,7 @@ func (p *instance) probe(b probe) error {
 func (p *instance) mustBeHealthy() {
 	p.t.Helper()
 	c := p.spec.Containers[0]
-	eventually(p.t, p.name+" is ready", func() error { return p.probe(c.ReadinessProbe) })
+	testbed.Retry(p.t, clusterPatience, p.name+" is ready", func() error { return p.probe(c.ReadinessProbe) })
 	if err := p.probe(c.LivenessProbe); err != nil {
 		p.t.Error(err)
 	}

@@ -22,6 +22,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // deadline bounds every wait of these tests.
@@ -109,21 +110,9 @@ func swarm(t testing.TB, count int, o dht.Options) []*node {
 		nodes = append(nodes, start(t, o))
 	}
 	for _, n := range nodes {
-		until(t, "a peer in the table", func() bool { return n.Stats().TableSize > 0 })
+		testbed.Await(t, deadline, "a peer in the table", func() bool { return n.Stats().TableSize > 0 })
 	}
 	return nodes
-}
-
-// until waits for a condition that nothing announces.
-func until(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(deadline); !ok(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatalf("no %s within %v", what, deadline)
-		}
-	}
 }
 
 func cidOf(t testing.TB, s string) cid.Cid {
@@ -168,10 +157,10 @@ func TestFindWhileJoining(t *testing.T) {
 	if err := owner.Provide(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "provide", func() bool { return owner.Stats().Provided == 1 })
+	testbed.Await(t, deadline, "provide", func() bool { return owner.Stats().Provided == 1 })
 	way := new(late)
 	n := startWith(t, dht.Options{Bootstrap: []peerInfo{nodes[0].info()}}, libp2p.ConnectionGater(way))
-	until(t, "start", func() bool { return n.Stats().Mode == "server" })
+	testbed.Await(t, deadline, "start", func() bool { return n.Stats().Mode == "server" })
 	time.AfterFunc(200*time.Millisecond, func() { way.open.Store(true) })
 	if found := n.find(t, c); len(found) != 1 || found[0].ID != owner.host.ID() {
 		t.Errorf("found %v", found)
@@ -185,19 +174,19 @@ func TestJoinAgain(t *testing.T) {
 	if err := owner.Provide(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "provide", func() bool { return owner.Stats().Provided == 1 })
+	testbed.Await(t, deadline, "provide", func() bool { return owner.Stats().Provided == 1 })
 	way := new(late)
 	way.open.Store(true)
 	n := startWith(t, dht.Options{Bootstrap: []peerInfo{nodes[0].info()}}, libp2p.ConnectionGater(way))
 	lose := func() {
-		until(t, "join", func() bool { return len(n.host.Network().Peers()) > 0 })
+		testbed.Await(t, deadline, "join", func() bool { return len(n.host.Network().Peers()) > 0 })
 		way.open.Store(false)
 		for _, o := range nodes {
 			if err := n.host.Network().ClosePeer(o.host.ID()); err != nil {
 				t.Fatal(err)
 			}
 		}
-		until(t, "loss", func() bool { return len(n.host.Network().Peers()) == 0 })
+		testbed.Await(t, deadline, "loss", func() bool { return len(n.host.Network().Peers()) == 0 })
 		time.AfterFunc(time.Second, func() { way.open.Store(true) })
 	}
 	lose()
@@ -205,7 +194,7 @@ func TestJoinAgain(t *testing.T) {
 		t.Errorf("found %v", found)
 	}
 	lose() // and nobody asks
-	until(t, "join", func() bool { return len(n.host.Network().Peers()) > 0 })
+	testbed.Await(t, deadline, "join", func() bool { return len(n.host.Network().Peers()) > 0 })
 }
 
 // TestAnyConnectionEntersTheTable connects without the DHT's doing.
@@ -214,14 +203,14 @@ func TestAnyConnectionEntersTheTable(t *testing.T) {
 	if err := a.host.Connect(t.Context(), b.info()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "table", func() bool { return a.Stats().TableSize == 1 && b.Stats().TableSize == 1 })
+	testbed.Await(t, deadline, "table", func() bool { return a.Stats().TableSize == 1 && b.Stats().TableSize == 1 })
 }
 
 // TestTableIsNotCappedOnOneSubnet guards against the IP diversity filter, which
 // takes a loopback for three peers in one place.
 func TestTableIsNotCappedOnOneSubnet(t *testing.T) {
 	nodes := swarm(t, 10, dht.Options{})
-	until(t, "full table", func() bool { return nodes[0].Stats().TableSize == 9 })
+	testbed.Await(t, deadline, "full table", func() bool { return nodes[0].Stats().TableSize == 9 })
 }
 
 func TestNetworksDoNotMix(t *testing.T) {
@@ -235,12 +224,12 @@ func TestNetworksDoNotMix(t *testing.T) {
 	if err := red.host.Connect(t.Context(), blue.info()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "red table", func() bool { return red.Stats().TableSize == 1 && third.Stats().TableSize == 1 })
+	testbed.Await(t, deadline, "red table", func() bool { return red.Stats().TableSize == 1 && third.Stats().TableSize == 1 })
 	c := cidOf(t, "red block")
 	if err := red.Provide(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "provide", func() bool { return red.Stats().Provided == 1 })
+	testbed.Await(t, deadline, "provide", func() bool { return red.Stats().Provided == 1 })
 	if n := blue.Stats().TableSize; n != 0 {
 		t.Errorf("blue knows %d red peers", n)
 	}
@@ -274,12 +263,12 @@ func TestNetworkNames(t *testing.T) {
 // public prefix hold, and nobody is dialled when the list of peers is empty.
 func TestPublicNetworkStarts(t *testing.T) {
 	n := start(t, dht.Options{Network: "ipfs", Bootstrap: []peer.AddrInfo{}})
-	until(t, "start", func() bool { return n.Stats().Mode == "auto" })
+	testbed.Await(t, deadline, "start", func() bool { return n.Stats().Mode == "auto" })
 }
 
 func TestRunTwiceAndAgain(t *testing.T) {
 	n := start(t, dht.Options{})
-	until(t, "start", func() bool { return n.Stats().Mode == "server" })
+	testbed.Await(t, deadline, "start", func() bool { return n.Stats().Mode == "server" })
 	if err := n.Run(t.Context()); err == nil {
 		t.Error("ran twice at once")
 	}
@@ -293,7 +282,7 @@ func TestRunTwiceAndAgain(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- d.Run(ctx) }()
-		until(t, "start", func() bool { return d.Stats().Mode == "server" })
+		testbed.Await(t, deadline, "start", func() bool { return d.Stats().Mode == "server" })
 		cancel()
 		if err := <-ended; err != nil {
 			t.Fatal(err)

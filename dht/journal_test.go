@@ -19,6 +19,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -214,7 +215,7 @@ func TestJournalSurvivesAnAbruptEnd(t *testing.T) {
 
 	others := swarm(t, 3, dht.Options{})
 	after := start(t, dht.Options{Store: image, Bootstrap: []peerInfo{others[0].info()}})
-	until(t, "provide after the crash", func() bool { return after.Stats().Provided == 1 })
+	testbed.Await(t, deadline, "provide after the crash", func() bool { return after.Stats().Provided == 1 })
 	if found := others[2].find(t, c); len(found) != 1 || found[0].ID != after.host.ID() {
 		t.Errorf("found %v", found)
 	}
@@ -240,13 +241,13 @@ func TestNewCIDsOvertakeTheBacklog(t *testing.T) {
 	}
 	t.Logf("journalled %d CIDs in %v", backlog, time.Since(begin))
 	others := swarm(t, 3, dht.Options{Bootstrap: []peerInfo{d.info()}})
-	until(t, "backlog at work", func() bool { return d.Stats().Provided > 0 })
+	testbed.Await(t, deadline, "backlog at work", func() bool { return d.Stats().Provided > 0 })
 	c := cidOf(t, "new")
 	begin = time.Now()
 	if err := d.Provide(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "new CID", func() bool { return len(others[2].find(t, c)) == 1 })
+	testbed.Await(t, deadline, "new CID", func() bool { return len(others[2].find(t, c)) == 1 })
 	if s := d.Stats(); s.Pending == 0 {
 		t.Logf("the backlog was faster: %+v", s)
 	}

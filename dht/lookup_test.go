@@ -14,6 +14,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func TestProviderIsFoundThroughThirdParties(t *testing.T) {
@@ -24,7 +25,7 @@ func TestProviderIsFoundThroughThirdParties(t *testing.T) {
 	if err := owner.Provide(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "provide", func() bool { return owner.Stats().Provided == 1 })
+	testbed.Await(t, deadline, "provide", func() bool { return owner.Stats().Provided == 1 })
 	t.Logf("provided after %v", time.Since(begin))
 	found := seeker.find(t, c)
 	if len(found) != 1 || found[0].ID != owner.host.ID() || len(found[0].Addrs) == 0 {
@@ -37,7 +38,7 @@ func TestProviderIsFoundThroughThirdParties(t *testing.T) {
 
 func TestNoPeersIsSaidAtOnce(t *testing.T) {
 	n := start(t, dht.Options{})
-	until(t, "start", func() bool { return n.Stats().Mode == "server" })
+	testbed.Await(t, deadline, "start", func() bool { return n.Stats().Mode == "server" })
 	begin := time.Now()
 	for _, err := range n.FindProviders(t.Context(), cidOf(t, "nowhere")) {
 		if !errors.Is(err, dht.ErrNoPeers) {
@@ -58,7 +59,7 @@ func TestEarlyBreakLeaksNothing(t *testing.T) {
 		}
 	}
 	for _, n := range nodes[1:] {
-		until(t, "provide", func() bool { return n.Stats().Provided == 1 })
+		testbed.Await(t, deadline, "provide", func() bool { return n.Stats().Provided == 1 })
 	}
 	for range 20 {
 		for _, err := range nodes[0].FindProviders(t.Context(), c) {
@@ -89,7 +90,7 @@ func TestEveryProviderIsYieldedOnce(t *testing.T) {
 		}
 	}
 	for _, n := range nodes[:5] {
-		until(t, "provide", func() bool { return n.Stats().Provided == 1 })
+		testbed.Await(t, deadline, "provide", func() bool { return n.Stats().Provided == 1 })
 	}
 	want := map[peer.ID]bool{}
 	for _, n := range nodes[1:5] {
@@ -110,19 +111,19 @@ func TestEveryProviderIsYieldedOnce(t *testing.T) {
 func TestProviderWithoutAddresses(t *testing.T) {
 	nodes := swarm(t, 5, dht.Options{})
 	for _, n := range nodes { // so that all of them keep the record
-		until(t, "full table", func() bool { return n.Stats().TableSize == len(nodes)-1 })
+		testbed.Await(t, deadline, "full table", func() bool { return n.Stats().TableSize == len(nodes)-1 })
 	}
 	owner, seeker := nodes[1], nodes[4]
 	c := cidOf(t, "hidden")
 	if err := owner.Provide(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "provide", func() bool { return owner.Stats().Provided == 1 })
+	testbed.Await(t, deadline, "provide", func() bool { return owner.Stats().Provided == 1 })
 	id := owner.host.ID()
 	owner.stop()
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == owner })
 	// They remind each other for a while.
-	until(t, "forgetting", func() bool {
+	testbed.Await(t, deadline, "forgetting", func() bool {
 		for _, n := range others {
 			if len(n.host.Network().ConnsToPeer(id)) > 0 {
 				return false

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-msgio/pbio"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // A stream can take a record and never deliver it, as when the peer has just ended it because
@@ -44,7 +45,7 @@ func TestRecordsThatGetLost(t *testing.T) {
 	if err := owner.Provide(t.Context(), cidOf(t, "lost once")); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "provide", func() bool { return owner.Stats().ProvidesDone > 0 })
+	testbed.Await(t, deadline, "provide", func() bool { return owner.Stats().ProvidesDone > 0 })
 	if lost.Load() == 0 || kept.Load() == 0 {
 		t.Errorf("a record counts as sent, and %d arrived", kept.Load())
 	}

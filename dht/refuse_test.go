@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestRefusedPeersStayOutside connects to a refused peer, of whom all others tell.
@@ -20,7 +21,7 @@ func TestRefusedPeersStayOutside(t *testing.T) {
 	if err := n.host.Connect(t.Context(), nodes[2].info()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "table", func() bool { return n.Stats().TableSize == 2 })
+	testbed.Await(t, deadline, "table", func() bool { return n.Stats().TableSize == 2 })
 	n.find(t, cidOf(t, "nobody has it")) // asks everybody who is heard of
 	if n.Knows(refused) {
 		t.Error("the refused peer is in the table")
@@ -42,12 +43,12 @@ func TestDroppedPeerIsForgotten(t *testing.T) {
 		}
 		return peers
 	}
-	until(t, "snapshot", func() bool { return saved() == 4 })
+	testbed.Await(t, deadline, "snapshot", func() bool { return saved() == 4 })
 	p := nodes[3].host.ID()
 	nodes[3].stop()
 	n.Drop(p)
 	if n.Knows(p) {
 		t.Error("the dropped peer is in the table")
 	}
-	until(t, "snapshot without it", func() bool { return saved() == 3 })
+	testbed.Await(t, deadline, "snapshot without it", func() bool { return saved() == 3 })
 }

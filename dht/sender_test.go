@@ -14,6 +14,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestAnswersAreBounded asks somebody who names thousands.
@@ -81,7 +82,7 @@ func TestBrokenStreams(t *testing.T) {
 func TestManyQuestions(t *testing.T) {
 	nodes := swarm(t, 5, dht.Options{})
 	n := nodes[4]
-	until(t, "full table", func() bool { return n.Stats().TableSize == 4 })
+	testbed.Await(t, deadline, "full table", func() bool { return n.Stats().TableSize == 4 })
 
 	// The lookups share the processor and end together, so the deadline of a single one does not fit them.
 	ctx, cancel := context.WithTimeout(t.Context(), 10*deadline)

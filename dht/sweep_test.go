@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // TestRecordsAreSentAgain lets a peer join after a CID was provided: only the
@@ -18,14 +19,14 @@ func TestRecordsAreSentAgain(t *testing.T) {
 	if err := owner.Provide(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "provide", func() bool { return owner.Stats().Provided == 1 })
+	testbed.Await(t, deadline, "provide", func() bool { return owner.Stats().Provided == 1 })
 	late := start(t, dht.Options{Bootstrap: []peerInfo{owner.info()}})
-	until(t, "record", func() bool { return late.HasRecord(t.Context(), c.Hash()) })
+	testbed.Await(t, deadline, "record", func() bool { return late.HasRecord(t.Context(), c.Hash()) })
 
 	owner.stop()
 	again := start(t, dht.Options{ReprovideInterval: interval, Store: store, Bootstrap: []peerInfo{late.info()}})
 	last := start(t, dht.Options{Bootstrap: []peerInfo{late.info()}})
-	until(t, "record after a restart", func() bool { return last.HasRecord(t.Context(), c.Hash()) })
+	testbed.Await(t, deadline, "record after a restart", func() bool { return last.HasRecord(t.Context(), c.Hash()) })
 	if s := again.Stats(); s.Provided != 1 || s.Pending != 0 {
 		t.Errorf("after the restart: %+v", s)
 	}
@@ -41,15 +42,15 @@ func TestGrownNetworkTakesThinRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Twice if the backlog, which is read once at the start, has it as well.
-	until(t, "provide", func() bool { return owner.Stats().ProvidesDone > 0 })
+	testbed.Await(t, deadline, "provide", func() bool { return owner.Stats().ProvidesDone > 0 })
 	owner.ProvideThin(t.Context()) // in the same network: nothing to do
 	if n := owner.Stats().Pending; n != 0 {
 		t.Errorf("%d pending although nothing has grown", n)
 	}
 	late := swarm(t, 4, dht.Options{Bootstrap: []peerInfo{owner.info()}})
-	until(t, "growth", func() bool { return owner.Stats().TableSize == 5 })
+	testbed.Await(t, deadline, "growth", func() bool { return owner.Stats().TableSize == 5 })
 	owner.ProvideThin(t.Context())
 	for _, n := range late {
-		until(t, "record", func() bool { return n.HasRecord(t.Context(), c.Hash()) })
+		testbed.Await(t, deadline, "record", func() bool { return n.HasRecord(t.Context(), c.Hash()) })
 	}
 }

@@ -11,20 +11,21 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func TestRestartNeedsNoBootstrapper(t *testing.T) {
 	others := swarm(t, 8, dht.Options{})
 	store := newStore()
 	first := start(t, dht.Options{Store: store, Bootstrap: []peerInfo{others[0].info()}})
-	until(t, "table", func() bool { return first.Stats().TableSize >= 4 })
+	testbed.Await(t, deadline, "table", func() bool { return first.Stats().TableSize >= 4 })
 	key := first.host.Peerstore().PrivKey(first.host.ID())
 	first.stop()
 	others[0].stop() // whom it knew first is gone
 
 	begin := time.Now()
 	again := startWith(t, dht.Options{Store: store}, libp2p.Identity(key))
-	until(t, "peer", func() bool { return again.Stats().TableSize > 0 })
+	testbed.Await(t, deadline, "peer", func() bool { return again.Stats().TableSize > 0 })
 	took := time.Since(begin)
 	t.Logf("first peer %v after the restart", took)
 	if took > 2*time.Second {
@@ -38,17 +39,17 @@ func TestRestartRemembersTheTable(t *testing.T) {
 	others := swarm(t, 6, dht.Options{})
 	store := newStore()
 	first := start(t, dht.Options{Store: store, Bootstrap: []peerInfo{others[0].info()}})
-	until(t, "table", func() bool { return first.Stats().TableSize == 6 })
+	testbed.Await(t, deadline, "table", func() bool { return first.Stats().TableSize == 6 })
 	first.stop()
 	for _, n := range others {
 		n.stop()
 	}
 	again := start(t, dht.Options{Store: store})
-	until(t, "table from the snapshot", func() bool { return again.Stats().TableSize == 6 })
+	testbed.Await(t, deadline, "table from the snapshot", func() bool { return again.Stats().TableSize == 6 })
 	if found := again.find(t, cidOf(t, "nobody has it")); len(found) > 0 {
 		t.Errorf("found %v", found)
 	}
-	until(t, "empty table", func() bool { return again.Stats().TableSize == 0 })
+	testbed.Await(t, deadline, "empty table", func() bool { return again.Stats().TableSize == 0 })
 }
 
 func TestSnapshotIsBounded(t *testing.T) {
@@ -114,7 +115,7 @@ func TestDamagedSnapshotIsNoObstacle(t *testing.T) {
 	}
 	other := start(t, dht.Options{})
 	n := start(t, dht.Options{Store: store, Bootstrap: []peerInfo{other.info()}})
-	until(t, "peer", func() bool { return n.Stats().TableSize == 1 })
+	testbed.Await(t, deadline, "peer", func() bool { return n.Stats().TableSize == 1 })
 	n.stop()
 	b, err := store.Get(t.Context(), dsKey("/table/p2pnode"))
 	if err != nil {

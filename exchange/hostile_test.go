@@ -37,16 +37,7 @@ func verified(t testing.TB, c cid.Cid, data []byte) block.Block {
 // waitFor polls what has no event to wait for, for ten seconds at most.
 func waitFor(t testing.TB, cond func() bool) {
 	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	end := time.After(10 * time.Second)
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-end:
-			t.Fatal("it did not come to that")
-		}
-	}
+	testbed.Await(t, 10*time.Second, "the condition", cond)
 }
 
 // judge keeps what is reported to it.

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // The publisher reuses its buffer, and every Validator and subscriber overwrites what it gets:
@@ -24,7 +25,7 @@ func TestMessagesShareNoBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	connect(t, hostA, hostB)
-	until(t, "peer in the topic", func() bool { return len(topic.Peers()) == 1 })
+	testbed.Await(t, deadline, "peer in the topic", func() bool { return len(topic.Peers()) == 1 })
 	const count = 20
 	var buffer []byte
 	for i := range count {

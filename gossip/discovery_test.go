@@ -17,6 +17,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // person is a peer that keeps its key, its address and its store.
@@ -82,7 +83,7 @@ func TestMeetAgain(t *testing.T) {
 	a.start("news")
 	b.start("news")
 	connect(t, b.host, a.host)
-	until(t, "note of who was met", func() bool { return a.remembers() && b.remembers() })
+	testbed.Await(t, deadline, "note of who was met", func() bool { return a.remembers() && b.remembers() })
 	for _, forgetful := range []*person{nil, a, b} {
 		a.stop()
 		b.stop()
@@ -91,8 +92,8 @@ func TestMeetAgain(t *testing.T) {
 		}
 		a.start("news")
 		b.start("news")
-		until(t, "meeting", func() bool { return len(a.topic.Peers()) == 1 && len(b.topic.Peers()) == 1 })
-		until(t, "note of who was met", func() bool { return a.remembers() && b.remembers() })
+		testbed.Await(t, deadline, "meeting", func() bool { return len(a.topic.Peers()) == 1 && len(b.topic.Peers()) == 1 })
+		testbed.Await(t, deadline, "note of who was met", func() bool { return a.remembers() && b.remembers() })
 	}
 }
 
@@ -106,5 +107,5 @@ func TestIntroduce(t *testing.T) {
 	}
 	b.stop()
 	b.start("news")
-	until(t, "meeting", func() bool { return len(a.topic.Peers()) == 1 && len(b.topic.Peers()) == 1 })
+	testbed.Await(t, deadline, "meeting", func() bool { return len(a.topic.Peers()) == 1 && len(b.topic.Peers()) == 1 })
 }

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // deadline bounds every wait of these tests.
@@ -75,18 +76,6 @@ func connect(t testing.TB, a, b host.Host) {
 	}
 }
 
-// until waits for a condition that nothing announces.
-func until(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(deadline); !ok(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatalf("no %s within %v", what, deadline)
-		}
-	}
-}
-
 func join(t testing.TB, g *gossip.Gossip, name string, v gossip.Validator) (*gossip.Topic, *gossip.Subscription) {
 	t.Helper()
 	topic, err := g.Join(name, v)
@@ -128,7 +117,7 @@ func TestEveryoneHearsEveryone(t *testing.T) {
 		}
 	}
 	for i, g := range all {
-		until(t, "mesh", func() bool { return g.Stats().Links == len(hosts[i].Network().Peers()) })
+		testbed.Await(t, deadline, "mesh", func() bool { return g.Stats().Links == len(hosts[i].Network().Peers()) })
 	}
 	for i, topic := range topics {
 		if err := topic.Publish(t.Context(), fmt.Appendf(nil, "from %d", i)); err != nil {
@@ -196,7 +185,7 @@ func TestFirstTopic(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	until(t, "peer in the topic", func() bool { return len(topics[0].Peers()) == 1 })
+	testbed.Await(t, deadline, "peer in the topic", func() bool { return len(topics[0].Peers()) == 1 })
 	if err := topics[0].Publish(t.Context(), []byte("hello")); err != nil {
 		t.Fatal(err)
 	}
@@ -280,7 +269,7 @@ func TestNetworksDoNotMix(t *testing.T) {
 	connect(t, ha, hb)
 	connect(t, ha, hc)
 	connect(t, hb, hc)
-	until(t, "peers", func() bool { return len(ta.Peers()) == 1 && len(tc.Peers()) == 1 })
+	testbed.Await(t, deadline, "peers", func() bool { return len(ta.Peers()) == 1 && len(tc.Peers()) == 1 })
 	if p := tb.Peers(); len(p) != 0 {
 		t.Errorf("blue sees %v", p)
 	}
@@ -292,7 +281,7 @@ func TestLargestMessageCrossesTheWire(t *testing.T) {
 	ta, _ := join(t, a, "big", nil)
 	_, sub := join(t, b, "big", nil)
 	connect(t, ha, hb)
-	until(t, "peer", func() bool { return len(ta.Peers()) == 1 })
+	testbed.Await(t, deadline, "peer", func() bool { return len(ta.Peers()) == 1 })
 	data := bytes.Repeat([]byte("x"), gossip.DataSizeMax)
 	if err := ta.Publish(t.Context(), data); err != nil {
 		t.Fatal(err)
@@ -316,7 +305,7 @@ func TestArrival(t *testing.T) {
 	join(t, stranger, "other", nil)
 	connect(t, strangerHost, firstHost)
 	connect(t, hosts[0], firstHost)
-	until(t, "peer in the topic", func() bool { return len(topic.Peers()) == 1 })
+	testbed.Await(t, deadline, "peer in the topic", func() bool { return len(topic.Peers()) == 1 })
 	ctx, cancel := context.WithTimeout(t.Context(), deadline)
 	defer cancel()
 	for i, h := range hosts {
@@ -348,10 +337,10 @@ func TestReunion(t *testing.T) {
 	there, _ := join(t, b, "t", nil)
 	connect(t, ha, hb)
 	met := func() bool { return len(here.Peers()) == 1 && len(there.Peers()) == 1 }
-	until(t, "meeting", met)
+	testbed.Await(t, deadline, "meeting", met)
 	if err := ha.Network().ClosePeer(hb.ID()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "parting", func() bool { return !met() })
-	until(t, "reunion", met)
+	testbed.Await(t, deadline, "parting", func() bool { return !met() })
+	testbed.Await(t, deadline, "reunion", met)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func joinPlain(t *testing.T, g *gossip.Gossip, name string) (*gossip.Topic, *gossip.Subscription) {
@@ -39,12 +40,12 @@ func TestAPlainTopicCarriesAMegabyteBothWays(t *testing.T) {
 	theirs, _ := ps.Join("news")
 	theirSub, _ := theirs.Subscribe()
 	connect(t, h, other)
-	until(t, "subscriber", func() bool {
+	testbed.Await(t, deadline, "subscriber", func() bool {
 		peers, _ := g.PlainPeers(ctx, "news")
 		return slices.Equal(peers, []peer.ID{other.ID()})
 	})
 	ours, ourSub := joinPlain(t, g, "news")
-	until(t, "greeting", func() bool { return len(theirs.ListPeers()) == 1 && len(ours.Peers()) == 1 })
+	testbed.Await(t, deadline, "greeting", func() bool { return len(theirs.ListPeers()) == 1 && len(ours.Peers()) == 1 })
 
 	large := bytes.Repeat([]byte("x"), gossip.PlainSizeMax)
 	if err := ours.Publish(ctx, large); err != nil {
@@ -71,7 +72,7 @@ func TestPlainTopicsAreApartFromTheOthers(t *testing.T) {
 	connect(t, aHost, bHost)
 	inner, _ := join(t, a, "doc", nil)
 	_, innerSub := join(t, b, "doc", nil)
-	until(t, "member", func() bool { return len(inner.Peers()) == 1 })
+	testbed.Await(t, deadline, "member", func() bool { return len(inner.Peers()) == 1 })
 	if peers, err := a.PlainPeers(t.Context(), ""); len(peers) > 0 || err != nil {
 		t.Errorf("a member of another topic is listed: %v, %v", peers, err)
 	}
@@ -85,7 +86,7 @@ func TestPlainTopicsAreApartFromTheOthers(t *testing.T) {
 
 	plain, _ := joinPlain(t, a, "doc")
 	_, plainSub := joinPlain(t, b, "doc")
-	until(t, "subscriber", func() bool { return len(plain.Peers()) == 1 })
+	testbed.Await(t, deadline, "subscriber", func() bool { return len(plain.Peers()) == 1 })
 	for topic, text := range map[*gossip.Topic]string{plain: "plain", inner: "inner"} {
 		if err := topic.Publish(t.Context(), []byte(text)); err != nil {
 			t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func TestInvalidMessageGoesNowhere(t *testing.T) {
@@ -28,12 +29,12 @@ func TestInvalidMessageGoesNowhere(t *testing.T) {
 	lies, _ := join(t, liar, "court", nil)
 	truth, sub := join(t, judge, "court", honest)
 	connect(t, liarHost, judgeHost)
-	until(t, "peers", func() bool { return len(lies.Peers()) == 1 && len(truth.Peers()) == 1 })
+	testbed.Await(t, deadline, "peers", func() bool { return len(lies.Peers()) == 1 && len(truth.Peers()) == 1 })
 
 	if err := lies.Publish(t.Context(), []byte("lie")); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "rejection", func() bool { return judge.Stats().Rejected == 1 })
+	testbed.Await(t, deadline, "rejection", func() bool { return judge.Stats().Rejected == 1 })
 	if err := lies.Publish(t.Context(), []byte("truth")); err != nil {
 		t.Fatal(err)
 	}
@@ -85,11 +86,11 @@ func TestForgedAuthorIsRejected(t *testing.T) {
 	}
 	same := func(*pb.Message) {}
 	send(1, func([]byte) []byte { return nil }, same)
-	until(t, "rejection of no signature", func() bool { return g.Stats().Rejected == 1 })
+	testbed.Await(t, deadline, "rejection of no signature", func() bool { return g.Stats().Rejected == 1 })
 	send(2, signer(forger), same)
-	until(t, "rejection of a foreign signature", func() bool { return g.Stats().Rejected == 2 })
+	testbed.Await(t, deadline, "rejection of a foreign signature", func() bool { return g.Stats().Rejected == 2 })
 	send(3, signer(victim), func(m *pb.Message) { m.Data = []byte("changed") })
-	until(t, "rejection of changed data", func() bool { return g.Stats().Rejected == 3 })
+	testbed.Await(t, deadline, "rejection of changed data", func() bool { return g.Stats().Rejected == 3 })
 	// The same message as its author wrote it proves that the forgeries were well made.
 	send(4, signer(victim), same)
 	if m := next(t, sub); string(m.Data) != "forged" || m.From != victim.ID() || m.Via != forger.ID() {
@@ -121,7 +122,7 @@ func TestLimits(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	until(t, "dropped message", func() bool { return g.Stats().Undelivered > 0 })
+	testbed.Await(t, deadline, "dropped message", func() bool { return g.Stats().Undelivered > 0 })
 	if m := next(t, sub); len(m.Data) != gossip.DataSizeMax {
 		t.Errorf("%d bytes", len(m.Data))
 	}

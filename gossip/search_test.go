@@ -15,6 +15,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // directory is a Finder that all peers of a test share.
@@ -124,7 +125,7 @@ func member(t *testing.T, d *directory, other host.Host, name string) (*gossip.G
 func TestStrangersMeet(t *testing.T) {
 	d, other := newDirectory(), newHost(t)
 	_, ann, first := member(t, d, other, "news")
-	until(t, "record", func() bool { return len(d.keys()) == 1 })
+	testbed.Await(t, deadline, "record", func() bool { return len(d.keys()) == 1 })
 	key := d.keys()[0]
 	nowhere := ma.StringCast("/ip4/127.0.0.1/tcp/1")
 	d.mu.Lock()
@@ -139,7 +140,7 @@ func TestStrangersMeet(t *testing.T) {
 		d.put(key, peer.AddrInfo{ID: liar, Addrs: []ma.Multiaddr{nowhere}})
 	}
 	_, bob, second := member(t, d, other, "news")
-	until(t, "meeting", func() bool {
+	testbed.Await(t, deadline, "meeting", func() bool {
 		return slices.Contains(first.Peers(), bob.ID()) && slices.Contains(second.Peers(), ann.ID())
 	})
 }
@@ -148,7 +149,7 @@ func TestStrangersMeet(t *testing.T) {
 func TestForget(t *testing.T) {
 	d, other := newDirectory(), newHost(t)
 	g, _, topic := member(t, d, other, "news")
-	until(t, "record", func() bool { return len(d.keys()) == 1 })
+	testbed.Await(t, deadline, "record", func() bool { return len(d.keys()) == 1 })
 	key := d.keys()[0]
 	if is, err := g.Advertises(t.Context(), key); err != nil || !is {
 		t.Errorf("the key of a topic is not known as one: %v", err)

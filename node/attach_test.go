@@ -134,7 +134,7 @@ func TestAttachmentPolicyAndSeeding(t *testing.T) {
 	bob = online(t, node.Options{Repo: dir})
 	must.Succeed(t, bob.Connect(t.Context(), ann.Addrs()[0]))
 	second := attachTo(t, ann, d, "second", nil)
-	until(t, "fetch by policy", func() bool { return isComplete(t, bob, d, first) && isComplete(t, bob, d, second) })
+	testbed.Await(t, time.Minute, "fetch by policy", func() bool { return isComplete(t, bob, d, first) && isComplete(t, bob, d, second) })
 	handOver(t, d, cat)
 	must.Succeed(t, ann.Close())
 	backUp(t, bob, saved)

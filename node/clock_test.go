@@ -13,6 +13,7 @@ import (
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -58,7 +59,7 @@ func TestOtherSoftware(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %s dials: %v", listen, dials, err)
 			}
-			until(t, "connection", func() bool { return len(other.Network().Conns()) == 1 })
+			testbed.Await(t, time.Minute, "connection", func() bool { return len(other.Network().Conns()) == 1 })
 			s := other.Network().Conns()[0].ConnState()
 			if s.Transport == "tcp" && (s.Security != libp2ptls.ID || !s.UsedEarlyMuxerNegotiation) {
 				t.Errorf("%s: %s dials: %+v", listen, dials, s)

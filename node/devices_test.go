@@ -3,10 +3,12 @@ package node_test
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -37,7 +39,7 @@ func TestInternetTicketsOfPrivateDocuments(t *testing.T) {
 			must.Succeed(t, errors.Join(owner.Close(), guest.Close()))
 			owner = unrelayed(t, ownerOptions) // at another port
 			set(owner, "b")
-			until(t, "visit after the restart", func() bool { return seesPeer(owner, public.ID()) })
+			testbed.Await(t, time.Minute, "visit after the restart", func() bool { return seesPeer(owner, public.ID()) })
 			guest = unrelayed(t, guestOptions)
 			eventually(t, open(guest), `{"a":1,"b":1}`)
 		})

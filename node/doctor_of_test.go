@@ -4,9 +4,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -44,7 +46,7 @@ func TestDoctorContent(t *testing.T) {
 	if err := fetcher.Connect(t.Context(), holder.Addrs()[0]); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "peer in the table", func() bool { return fetcher.Stats().DHT.TableSize > 0 })
+	testbed.Await(t, time.Minute, "peer in the table", func() bool { return fetcher.Stats().DHT.TableSize > 0 })
 	all = about(t, fetcher, c.String()+"/a/path")
 	state(t, all, "provider", node.FindingOK, holder.ID().String())
 	if p := all["provider"]; p.Path != "direct" || p.Peer != holder.ID().String() || !strings.Contains(p.Found, "has the content") {
@@ -81,7 +83,7 @@ func TestDoctorPeer(t *testing.T) {
 	if err := n.BanPeer(t.Context(), other.ID()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "end of the connection", func() bool { return len(n.Peers()) == 0 })
+	testbed.Await(t, time.Minute, "end of the connection", func() bool { return len(n.Peers()) == 0 })
 	all = about(t, n, other.ID().String())
 	state(t, all, "standing", node.FindingProblem, "banned")
 	state(t, all, "path", node.FindingProblem, "banned")

@@ -51,7 +51,7 @@ func TestDoctor(t *testing.T) {
 	if err := alone.Connect(t.Context(), friend.Addrs()[0]); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "peer in the table", func() bool { return alone.Stats().DHT.TableSize > 0 })
+	testbed.Await(t, time.Minute, "peer in the table", func() bool { return alone.Stats().DHT.TableSize > 0 })
 	all = findings(t, alone)
 	state(t, all, "peers", node.FindingOK, "1")
 	state(t, all, "dht", node.FindingOK, "1 peer in the routing table, 0 known before")
@@ -76,7 +76,7 @@ func TestNamedPeer(t *testing.T) {
 		if err := say(t.Context(), h, n.ID(), wire.Protocol120, []byte{1, 0xff}); err != nil {
 			t.Fatal(err)
 		}
-		until(t, "fault", func() bool { return n.Stats().Standing.Faults > faults })
+		testbed.Await(t, time.Minute, "fault", func() bool { return n.Stats().Standing.Faults > faults })
 	}
 	if got := n.PeerScore(h.ID()); got.Status != node.PeerTrusted || got.Score > -99 {
 		t.Errorf("it has %+v", got)
@@ -102,7 +102,7 @@ func TestDoctorClock(t *testing.T) {
 	if err := n.Connect(t.Context(), other.Addrs()[0]); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "time of a peer", func() bool { return n.KnowsClock(other.ID()) })
+	testbed.Await(t, time.Minute, "time of a peer", func() bool { return n.KnowsClock(other.ID()) })
 	state(t, findings(t, n), "clock", node.FindingOK, "UTC")
 	n.SeeClock("a", time.Hour)
 	n.SeeClock("b", -24*time.Hour)

@@ -28,7 +28,7 @@ func standIn(t *testing.T) *node.Node {
 	t.Helper()
 	public := unrelayed(t, node.Options{Network: "ipfs"})
 	unrelayed(t, node.Options{Network: "ipfs", Bootstrap: public.Addrs()})
-	until(t, "DHT of the stand-in", func() bool { return public.Stats().DHT.TableSize > 0 })
+	testbed.Await(t, time.Minute, "DHT of the stand-in", func() bool { return public.Stats().DHT.TableSize > 0 })
 	kad.DefaultBootstrapPeers = []ma.Multiaddr{ma.StringCast(public.Addrs()[0])}
 	t.Cleanup(func() { kad.DefaultBootstrapPeers = nil })
 	return public
@@ -72,7 +72,7 @@ func TestInternetTicketOpensNothingElse(t *testing.T) {
 
 	data := randomBytes(1, 1<<20)
 	given := parsed(t, shared(t, sharer, data, node.ShareOptions{Internet: true}))
-	until(t, "provider record of the ticket's key", func() bool { return hasProvider(t, public, given.Secret.Key()) })
+	testbed.Await(t, time.Minute, "provider record of the ticket's key", func() bool { return hasProvider(t, public, given.Secret.Key()) })
 	given.Peer.Addrs = nil // as if its relays had gone
 	s, err := receiver.OpenTicket(t.Context(), given.String())
 	must.Succeed(t, err)
@@ -97,7 +97,7 @@ func TestInternetTicketOpensNothingElse(t *testing.T) {
 	}
 
 	must.Succeed(t, sharer.Unshare(t.Context(), s.Cid))
-	until(t, "end of the visit", func() bool { return !seesPeer(sharer, public.ID()) })
+	testbed.Await(t, time.Minute, "end of the visit", func() bool { return !seesPeer(sharer, public.ID()) })
 	if !seesPeer(sharer, member.ID()) {
 		t.Error("the member was disconnected too")
 	}
@@ -119,12 +119,12 @@ func TestInternetTicketOutlivesRestartUntilItExpires(t *testing.T) {
 	root := parsed(t, shared(t, sharer, []byte("hello"), node.ShareOptions{Internet: true})).Root
 	must.Succeed(t, sharer.Close())
 	sharer = unrelayed(t, o)
-	until(t, "visit after the restart", func() bool { return seesPeer(sharer, public.ID()) })
+	testbed.Await(t, time.Minute, "visit after the restart", func() bool { return seesPeer(sharer, public.ID()) })
 	addText(t, sharer, "brief", node.AddOptions{Share: &node.ShareOptions{Internet: true, Expires: time.Now().Add(2 * time.Second)}})
 	must.Succeed(t, sharer.Unshare(t.Context(), root))
-	until(t, "end of the visit", func() bool { return !seesPeer(sharer, public.ID()) })
+	testbed.Await(t, time.Minute, "end of the visit", func() bool { return !seesPeer(sharer, public.ID()) })
 	shared(t, sharer, []byte("again"), node.ShareOptions{Internet: true})
-	until(t, "second visit", func() bool { return seesPeer(sharer, public.ID()) })
+	testbed.Await(t, time.Minute, "second visit", func() bool { return seesPeer(sharer, public.ID()) })
 }
 
 func TestInternetDocumentSyncsAfterRestarts(t *testing.T) {
@@ -153,7 +153,7 @@ func TestInternetDocumentSyncsAfterRestarts(t *testing.T) {
 	must.Succeed(t, errors.Join(owner.Close(), guest.Close()))
 	owner = unrelayed(t, ownerOptions) // at another port
 	set(owner, "b")
-	until(t, "visit after the restart", func() bool { return seesPeer(owner, public.ID()) })
+	testbed.Await(t, time.Minute, "visit after the restart", func() bool { return seesPeer(owner, public.ID()) })
 	guest = unrelayed(t, guestOptions)
 	eventually(t, open(guest), `{"a":1,"b":1}`)
 	if st := owner.Stats(); st.DHT.TableSize > 0 || st.Gossip.Peers > 0 {
@@ -161,7 +161,7 @@ func TestInternetDocumentSyncsAfterRestarts(t *testing.T) {
 	}
 
 	must.Succeed(t, docs(t, owner).Forget(t.Context(), "notes"))
-	until(t, "end of the visit", func() bool { return !seesPeer(owner, public.ID()) })
+	testbed.Await(t, time.Minute, "end of the visit", func() bool { return !seesPeer(owner, public.ID()) })
 }
 
 func TestInternetNeverWithKey(t *testing.T) {
@@ -180,12 +180,12 @@ func TestInternetBootstrapIsNeededOnlyOnce(t *testing.T) {
 	t.Parallel()
 	entrance := unrelayed(t, node.Options{Network: "ipfs"})
 	other := unrelayed(t, node.Options{Network: "ipfs", Bootstrap: entrance.Addrs()})
-	until(t, "DHT of the stand-in", func() bool { return entrance.Stats().DHT.TableSize > 0 })
+	testbed.Await(t, time.Minute, "DHT of the stand-in", func() bool { return entrance.Stats().DHT.TableSize > 0 })
 	o := node.Options{Repo: t.TempDir(), InternetBootstrap: entrance.Addrs()}
 	sharer := unrelayed(t, o)
 	share := func(text string) {
 		key := parsed(t, shared(t, sharer, []byte(text), node.ShareOptions{Internet: true})).Secret.Key()
-		until(t, text+" provider record", func() bool { return seesPeer(sharer, other.ID()) && hasProvider(t, other, key) })
+		testbed.Await(t, time.Minute, text+" provider record", func() bool { return seesPeer(sharer, other.ID()) && hasProvider(t, other, key) })
 	}
 	share("first")
 	pin := addText(t, sharer, "pinned", node.AddOptions{})

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -107,7 +108,7 @@ func TestKeeperSurvivesCollectionBackupAndRestore(t *testing.T) {
 	must.Get(empty.Restore(k.ctx, []string{backup}, node.RestoreOptions{Key: true}))
 	must.Succeed(t, empty.Close())
 	alone := online(t, k.keeperConfig) // no member knows its port
-	until(t, "account", func() bool {
+	testbed.Await(t, time.Minute, "account", func() bool {
 		after := must.Get(docs(t, alone).Kept(k.ctx))
 		return len(after) == 1 && after[0] == before[0]
 	})
@@ -121,7 +122,7 @@ func TestRemovedKeeperFreesItsDisk(t *testing.T) {
 	k := newKeptDoc(t, node.Options{})
 	must.Get(k.attach("film", randomBytes(1, 2e6)))
 	must.Get(k.Remove(k.ctx, docs(t, k.keeper).Author(), replica.RemoveOptions{}))
-	until(t, "empty keeper", func() bool {
+	testbed.Await(t, time.Minute, "empty keeper", func() bool {
 		must.Get(k.keeper.GC(k.ctx, node.GCOptions{}))
 		s := k.keeper.Stats()
 		return s.Docs.Docs == 0 && s.Keeper.Size == 0 && s.Store.Blocks == 0

@@ -8,10 +8,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/libp2p/go-libp2p"
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -76,14 +78,14 @@ func TestPortAgain(t *testing.T) {
 		if err := n.Connect(t.Context(), other.Addrs()[0]); err != nil {
 			t.Fatal(err)
 		}
-		until(t, "peer", func() bool { return len(other.Peers()) == 1 })
+		testbed.Await(t, time.Minute, "peer", func() bool { return len(other.Peers()) == 1 })
 		if from := other.Peers()[0].Addr; from != addr {
 			t.Errorf("dialled from %s, not %s", from, addr)
 		}
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
-		until(t, "end", func() bool { return len(other.Peers()) == 0 })
+		testbed.Await(t, time.Minute, "end", func() bool { return len(other.Peers()) == 0 })
 	}
 }
 

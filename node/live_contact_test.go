@@ -2,11 +2,13 @@ package node_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/ipfs/go-cid"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -29,7 +31,7 @@ func TestAPublisherLearnsItsFollowersVersions(t *testing.T) {
 	f := startFollowing(t, unrelayed(t, node.Options{}), text)
 	awaitReceipt := func(want cid.Cid) {
 		t.Helper()
-		until(t, "the receipt", func() bool {
+		testbed.Await(t, time.Minute, "the receipt", func() bool {
 			list := adapter.Of(publisher).Followers(parsed(t, text).Root)
 			return len(list) == 1 && list[0].Peer == f.ID() && list[0].Cid == want
 		})

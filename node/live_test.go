@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -75,7 +76,7 @@ func (f follower) awaitEnd(want error) {
 
 func awaitFollowingPin(t *testing.T, n *node.Node, root cid.Cid) {
 	t.Helper()
-	until(t, "move of the pin", func() bool {
+	testbed.Await(t, time.Minute, "move of the pin", func() bool {
 		for p, err := range n.FollowingPins(t.Context()) {
 			return must.Get(p, err).Cid == root
 		}
@@ -143,12 +144,12 @@ func TestOldVersionsAreBoundedByTheSizeOfTheShare(t *testing.T) {
 	second := cidOfText(t, publisher, version(1))
 	release := publisher.Session(t.Context()).Hold(first) // as a slow download does
 	publishText(t, publisher, version(5), node.ShareOptions{})
-	until(t, "removal of the second version", func() bool { return !isListed(t, publisher, second) })
+	testbed.Await(t, time.Minute, "removal of the second version", func() bool { return !isListed(t, publisher, second) })
 	if !here(t, publisher, first) {
 		t.Fatal("a version in use was removed")
 	}
 	release()
-	until(t, "removal of the first version", func() bool { return !isListed(t, publisher, first) })
+	testbed.Await(t, time.Minute, "removal of the first version", func() bool { return !isListed(t, publisher, first) })
 	for _, c := range []cid.Cid{pinned, cidOfText(t, publisher, version(4)), cidOfText(t, publisher, version(5))} {
 		if !here(t, publisher, c) {
 			t.Errorf("%s was removed", c)
@@ -253,7 +254,7 @@ func TestLiveOverTheInternet(t *testing.T) {
 	public := standIn(t)
 	publisher := unrelayed(t, node.Options{})
 	given := parsed(t, publishText(t, publisher, "one", node.ShareOptions{Internet: true}))
-	until(t, "provider record of the ticket's key", func() bool { return hasProvider(t, public, given.Secret.Key()) })
+	testbed.Await(t, time.Minute, "provider record of the ticket's key", func() bool { return hasProvider(t, public, given.Secret.Key()) })
 	given.Peer.Addrs = nil // as if its relays had gone
 	f := startFollowing(t, unrelayed(t, node.Options{Network: "other"}), given.String())
 	f.await("one")

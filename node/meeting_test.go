@@ -2,8 +2,10 @@ package node_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -26,7 +28,7 @@ func TestStrangersWithADocument(t *testing.T) {
 	}
 	eventually(t, db, `{"by":"a"}`)
 	promised := func() int { s := a.Stats().DHT; return s.Provided + s.Pending }
-	until(t, "announcement", func() bool { return promised() == 1 })
+	testbed.Await(t, time.Minute, "announcement", func() bool { return promised() == 1 })
 	if _, err := a.GC(ctx, node.GCOptions{}); err != nil {
 		t.Fatal(err)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/gossip"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -74,7 +75,7 @@ func announcer(t *testing.T, h host.Host, topic string) func(context.Context, []
 			t.Errorf("gossip: %v", err)
 		}
 	})
-	until(t, "member of the topic", func() bool { return len(joined.Peers()) > 0 })
+	testbed.Await(t, time.Minute, "member of the topic", func() bool { return len(joined.Peers()) > 0 })
 	return joined.Publish
 }
 
@@ -135,7 +136,7 @@ func TestGarbage(t *testing.T) {
 			h := stranger(t, n)
 			send := prepare(t, n, h)
 			here := func() bool { return n.Stats().Peers > 0 }
-			until(t, "peer", here)
+			testbed.Await(t, time.Minute, "peer", here)
 			sent := 0
 			for ; sent < pieceMax && n.PeerScore(h.ID()).Status != node.PeerBanned; sent++ {
 				faults := n.Stats().Standing.Faults
@@ -144,15 +145,15 @@ func TestGarbage(t *testing.T) {
 				}
 				// What comes before the node has got to know its sender counts for nothing.
 				patience := time.Now().Add(2 * time.Second)
-				until(t, "fault", func() bool { return n.Stats().Standing.Faults > faults || time.Now().After(patience) })
+				testbed.Await(t, time.Minute, "fault", func() bool { return n.Stats().Standing.Faults > faults || time.Now().After(patience) })
 			}
-			until(t, "farewell", func() bool { return !here() })
+			testbed.Await(t, time.Minute, "farewell", func() bool { return !here() })
 			t.Logf("gone after %d pieces: %+v", sent, n.PeerScore(h.ID()))
 			if n.Stats().DHT.TableSize > 0 {
 				t.Error("it is in the table of the DHT still")
 			}
 			if err := h.Connect(t.Context(), addrInfo(t, n.Addrs()[0])); err == nil {
-				until(t, "refusal", func() bool { return !here() && len(h.Network().Peers()) == 0 })
+				testbed.Await(t, time.Minute, "refusal", func() bool { return !here() && len(h.Network().Peers()) == 0 })
 			}
 		})
 	}
@@ -176,13 +177,13 @@ func TestBanPeer(t *testing.T) {
 			if err := b.Connect(ctx, a.Addrs()[0]); err != nil {
 				t.Fatal(err)
 			}
-			until(t, "peer", here)
+			testbed.Await(t, time.Minute, "peer", here)
 			if err := a.BanPeer(ctx, b.ID()); err != nil {
 				t.Fatal(err)
 			}
-			until(t, "farewell", func() bool { return !here() && b.Stats().Peers == 0 })
+			testbed.Await(t, time.Minute, "farewell", func() bool { return !here() && b.Stats().Peers == 0 })
 			if err := b.Connect(ctx, a.Addrs()[0]); err == nil {
-				until(t, "refusal", func() bool { return !here() && b.Stats().Peers == 0 })
+				testbed.Await(t, time.Minute, "refusal", func() bool { return !here() && b.Stats().Peers == 0 })
 			}
 			if err := a.Connect(ctx, b.Addrs()[0]); !errors.Is(err, node.ErrBanned) {
 				t.Errorf("connect to who is banned: %v, want ErrBanned", err)

@@ -13,20 +13,9 @@ import (
 	dssync "github.com/ipfs/go-datastore/sync"
 
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
-
-// until waits for what nothing announces.
-func until(t *testing.T, what string, so func() bool) {
-	t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(time.Minute); !so(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatalf("no %s within a minute", what)
-		}
-	}
-}
 
 func addText(t *testing.T, n *node.Node, text string, o node.AddOptions) cid.Cid {
 	t.Helper()
@@ -79,7 +68,7 @@ func TestPromisesWithoutNetwork(t *testing.T) {
 
 	hub := online(t, node.Options{})
 	owner := online(t, node.Options{Store: store, State: state, Bootstrap: hub.Addrs()})
-	until(t, "announcements", func() bool { s := owner.Stats().DHT; return s.Provided == 3 && s.Pending == 0 })
+	testbed.Await(t, time.Minute, "announcements", func() bool { s := owner.Stats().DHT; return s.Provided == 3 && s.Pending == 0 })
 	for text, c := range map[string]cid.Cid{"old": old, "pinned": pinned, "loose": loose} {
 		if n := providers(t, hub, c); n != 1 {
 			t.Errorf("%s: %d providers", text, n)
@@ -100,7 +89,7 @@ func TestCollectedIsNotPromised(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	until(t, "announcements", func() bool { return n.Stats().DHT.Provided == 2 })
+	testbed.Await(t, time.Minute, "announcements", func() bool { return n.Stats().DHT.Provided == 2 })
 	if err := n.Unpin(ctx, gone.Cid); err != nil {
 		t.Fatal(err)
 	}

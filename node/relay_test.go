@@ -4,10 +4,12 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -73,7 +75,7 @@ func TestReservationDenied(t *testing.T) {
 	}
 	defer home.Close()
 	want := []node.Reservation{{Relay: relay.ID().String(), State: node.ReservationDenied}}
-	until(t, "both sides know of the refusal", func() bool {
+	testbed.Await(t, time.Minute, "both sides know of the refusal", func() bool {
 		return slices.Equal(home.Reservations(), want) && relay.Stats().Relay.ReservationsDenied > 0
 	})
 }

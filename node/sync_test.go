@@ -3,10 +3,12 @@ package node_test
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -60,7 +62,7 @@ func TestPrivateInternetDocumentSyncsAfterRestarts(t *testing.T) {
 	must.Succeed(t, errors.Join(owner.Close(), guest.Close()))
 	owner = unrelayed(t, ownerOptions) // at another port
 	setNote(t, owner, "b")
-	until(t, "visit after the restart", func() bool { return seesPeer(owner, public.ID()) })
+	testbed.Await(t, time.Minute, "visit after the restart", func() bool { return seesPeer(owner, public.ID()) })
 	guest = unrelayed(t, guestOptions)
 	eventually(t, notesAt(t, guest), `{"a":1,"b":1}`)
 	if st := owner.Stats(); st.DHT.TableSize > 0 || st.Gossip.Peers > 0 {
@@ -68,5 +70,5 @@ func TestPrivateInternetDocumentSyncsAfterRestarts(t *testing.T) {
 	}
 
 	must.Succeed(t, docs(t, owner).Forget(t.Context(), "notes"))
-	until(t, "end of the visit", func() bool { return !seesPeer(owner, public.ID()) })
+	testbed.Await(t, time.Minute, "end of the visit", func() bool { return !seesPeer(owner, public.ID()) })
 }

@@ -31,7 +31,7 @@ jobs:
         run: |
           program="$RUNNER_TEMP/p2pnode$(go env GOEXE)"
           go build -o "$program" ./cmd/p2pnode
-          go test ./testground/internal/campaign/tour -tour.program "$program" -tour.peer "$program"
+          go test -tags campaign ./testground/internal/campaign/tour -tour.program "$program" -tour.peer "$program"
       - name: Quick tests
         if: ${{ !cancelled() && runner.os == 'macOS' }}
         run: go test -timeout 30m ./...

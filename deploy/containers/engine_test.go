@@ -1,3 +1,5 @@
+//go:build campaign
+
 // These tests run deploy/compose.yaml on a real Docker engine: make containers.
 package containers
 
@@ -13,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var (
@@ -108,15 +112,12 @@ func (l lab) sh(format string, args ...any) string {
 // until repeats a command until it succeeds.
 func (l lab) until(format string, args ...any) string {
 	l.t.Helper()
-	for began := time.Now(); ; time.Sleep(time.Second) {
-		out, err := l.try(format, args...)
-		if err == nil {
-			return out
-		}
-		if time.Since(began) > waitMax {
-			l.t.Fatal(err)
-		}
-	}
+	var out string
+	testbed.Retry(l.t, waitMax, "a command", func() (err error) {
+		out, err = l.try(format, args...)
+		return err
+	})
+	return out
 }
 
 // names lists the running containers whose names match a pattern. A recreated container keeps its name.

@@ -54,10 +54,12 @@ func (n *P2PNode) Launch(ctx context.Context) (*Process, error) {
 	return Start(ctx, Command{Path: n.Binary, Args: append(args, n.Args...), Tied: n.Tied, On: n.On})
 }
 
+func isReady(line string) bool { return line == "ready" }
+
 func (n *P2PNode) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, ReadyMax, errors.New("not ready in time"))
 	defer cancel()
-	if _, err := n.Await(ctx, func(s string) bool { return s == "ready" }); err != nil {
+	if _, err := n.Await(ctx, isReady); err != nil {
 		return err
 	}
 	line, err := n.Await(ctx, httpAddr.MatchString)

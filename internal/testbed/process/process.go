@@ -1,5 +1,5 @@
 // Package process starts the programs under test, awaits their output, reads their memory use and
-// stops them. P2PNode wraps one daemon with its own repo.
+// stops them. A [P2PNode] is one daemon with its own repo, and a [Machine] runs a test's commands.
 //
 // A process that ends is not restarted. Its last output is kept for failure reports.
 //
@@ -166,6 +166,9 @@ func (p *Process) Wait() error {
 	<-p.done
 	return p.err
 }
+
+// Signal sends a signal, unless the process has ended.
+func (p *Process) Signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
 
 // Kill ends the process at once (SIGKILL) and waits for it.
 func (p *Process) Kill() {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -57,7 +58,7 @@ func TestACoolingFileDelaysNoOther(t *testing.T) {
 	s.write("log", large+"2")
 	s.write("notes", "new")
 	before := s.last.Find("log")
-	await(t, "the small file", func() bool { return must.Get(s.publishNoticed(t.Context())).Hashed > 0 })
+	testbed.Await(t, patience, "the small file", func() bool { return must.Get(s.publishNoticed(t.Context())).Hashed > 0 })
 	if s.last.Find("log") != before {
 		t.Error("the large file was published, want it held back")
 	}

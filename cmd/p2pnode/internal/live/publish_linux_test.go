@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -82,7 +83,7 @@ func TestChangesOfExcludedFilesStartNoScan(t *testing.T) {
 	s.write("busy/y.log", "a line")
 	s.write("end/mark", "changed")
 	events := s.o.Watch.Events
-	await(t, "the last event", func() bool { return events.Enter(s.path("end")) })
+	testbed.Await(t, patience, "the last event", func() bool { return events.Enter(s.path("end")) })
 	if events.Enter(s.path("busy")) {
 		t.Error("the folder of the logs is no longer calm")
 	}

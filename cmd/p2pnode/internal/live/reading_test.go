@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -48,7 +49,7 @@ func newHotSource(t *testing.T, inPlace bool) hotSource {
 
 func (s *source) attemptUntil(what string, holds func() bool) {
 	s.t.Helper()
-	await(s.t, what, func() bool { must.Get(s.attempt(s.t.Context())); return holds() })
+	testbed.Await(s.t, patience, what, func() bool { must.Get(s.attempt(s.t.Context())); return holds() })
 }
 
 // endReading lets the read go on, and makes the attempt that follows it.

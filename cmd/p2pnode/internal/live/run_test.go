@@ -19,18 +19,13 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
-func await(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(50 * time.Second); !holds(); time.Sleep(20 * time.Millisecond) { // before a safety scan
-		if time.Now().After(end) {
-			t.Fatal("still waiting for", what)
-		}
-	}
-}
+// patience ends before a safety scan could find a missed change.
+const patience = 50 * time.Second
 
 // during runs f until the test ends.
 func during(t *testing.T, f func(context.Context) error) {
@@ -62,7 +57,7 @@ func TestBothEndsNoticeChangesAndShowThem(t *testing.T) {
 	during(t, f.Run)
 	arrives := func(at, text string) {
 		t.Helper()
-		await(t, at, func() bool { got, _ := os.ReadFile(filepath.Join(dir, at)); return string(got) == text })
+		testbed.Await(t, patience, at, func() bool { got, _ := os.ReadFile(filepath.Join(dir, at)); return string(got) == text })
 	}
 	arrives("calm/x.log", "calm/x.log")
 	s.write("d/e/c", "edited")
@@ -71,14 +66,14 @@ func TestBothEndsNoticeChangesAndShowThem(t *testing.T) {
 	arrives("calm/x.log", "")
 	must.Do(os.Remove(filepath.Join(dir, "d/e/c")))
 	arrives("d/e/c", "edited")
-	await(t, "the receipt", func() (current bool) {
+	testbed.Await(t, patience, "the receipt", func() (current bool) {
 		for peer := range s.options.Client.Followers(t.Context(), s.dir) {
 			current = peer.Current && peer.Version == f.Board.Read().Version
 		}
 		return current && f.Board.Read().State == UpToDate
 	})
 	s.write("d/.gitignore", "no text\x00")
-	await(t, "the held folder", func() bool { return slices.Equal(s.o.Board.Read().Held, []string{"d"}) })
+	testbed.Await(t, patience, "the held folder", func() bool { return slices.Equal(s.o.Board.Read().Held, []string{"d"}) })
 }
 
 func TestAResumedPublisherMakesNoShareAndForgetsNoExclusion(t *testing.T) {
@@ -99,7 +94,7 @@ func TestATicketOfAnotherKeyIsNotUpToDate(t *testing.T) {
 	s.options.Ticket = old.String()
 	s.restart()
 	during(t, s.run)
-	await(t, "the failure", func() bool { return strings.Contains(s.o.Board.Read().Problem, "another key") })
+	testbed.Await(t, patience, "the failure", func() bool { return strings.Contains(s.o.Board.Read().Problem, "another key") })
 	if got := s.o.Board.Read().State; got != Failing {
 		t.Errorf("the state is %s, want %s", got, Failing)
 	}
@@ -174,6 +169,6 @@ func TestEventsLoseNoChange(t *testing.T) {
 		}
 		_ = os.RemoveAll(anyPath())
 		fresh := must.Get(s.options.Client.AddTree(t.Context(), pack, control.AddOptions{OnlyHash: true}, nil))
-		await(t, fmt.Sprint("round ", i), func() bool { return s.o.Board.Read().Version == fresh.Cid })
+		testbed.Await(t, patience, fmt.Sprint("round ", i), func() bool { return s.o.Board.Read().Version == fresh.Cid })
 	}
 }

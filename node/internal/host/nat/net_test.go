@@ -218,15 +218,3 @@ func (m *machine) crash() {
 	m.change(func() { m.cut = true })
 	m.stop()
 }
-
-// within fails the test unless a condition comes true in time.
-func within(t *testing.T, limit time.Duration, what string, holds func() bool) {
-	t.Helper()
-	began := time.Now()
-	for ; !holds(); time.Sleep(100 * time.Millisecond) {
-		if time.Since(began) > limit {
-			t.Fatalf("%s: not within %s", what, limit)
-		}
-	}
-	t.Logf("%s: after %s", what, time.Since(began))
-}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
@@ -64,7 +65,7 @@ func TestRelayRestarts(t *testing.T) {
 				}
 				r = in.relay("20.0.0.1", r.key)
 				friend := in.home("30.0.0.2")
-				within(t, 10*time.Second, "reachable again", func() bool { return friend.reaches(home, r) })
+				testbed.Await(t, 10*time.Second, "reachable again", func() bool { return friend.reaches(home, r) })
 			})
 		})
 	}
@@ -82,8 +83,8 @@ func TestNATReboots(t *testing.T) {
 					time.Sleep(away)
 					home.reboot(ip)
 					friend := in.home("30.0.0.2")
-					within(t, 10*time.Second, "reachable again", func() bool { return friend.reaches(home, r) })
-					within(t, 3*time.Second, "punched", func() bool { return friend.Network().Connectedness(home.ID()) == network.Connected })
+					testbed.Await(t, 10*time.Second, "reachable again", func() bool { return friend.reaches(home, r) })
+					testbed.Await(t, 3*time.Second, "punched", func() bool { return friend.Network().Connectedness(home.ID()) == network.Connected })
 				})
 			})
 		}
@@ -102,7 +103,7 @@ func TestPunchAfterNewAddress(t *testing.T) {
 		if !friend.reaches(home, r) || before.IsClosed() {
 			t.Fatal("the connection to the relay has not survived")
 		}
-		within(t, 2*time.Second, "punched", func() bool { return friend.Network().Connectedness(home.ID()) == network.Connected })
+		testbed.Await(t, 2*time.Second, "punched", func() bool { return friend.Network().Connectedness(home.ID()) == network.Connected })
 		if home.relays.PunchFailed(friend.ID()) || friend.relays.PunchFailed(home.ID()) {
 			t.Error("a failure is reported")
 		}
@@ -118,9 +119,9 @@ func TestPunchDespiteObservedAddress(t *testing.T) {
 			ip := fmt.Sprint("21.0.0.", i+1)
 			friend.meet(in.machine(ip, ip, nil))
 		}
-		within(t, time.Minute, "observed", func() bool { return ma.Contains(friend.Addrs(), ma.StringCast("/ip4/30.0.0.2/udp/4101/quic-v1")) })
+		testbed.Await(t, time.Minute, "observed", func() bool { return ma.Contains(friend.Addrs(), ma.StringCast("/ip4/30.0.0.2/udp/4101/quic-v1")) })
 		friend.reaches(home, r)
-		within(t, 2*time.Second, "punched", func() bool { return friend.Network().Connectedness(home.ID()) == network.Connected })
+		testbed.Await(t, 2*time.Second, "punched", func() bool { return friend.Network().Connectedness(home.ID()) == network.Connected })
 	})
 }
 
@@ -133,10 +134,10 @@ func TestFailedPunchIsKnownToBoth(t *testing.T) {
 		if !friend.reaches(home, r) {
 			t.Fatal("no relayed connection")
 		}
-		within(t, 7*time.Second, "reported", func() bool { return home.relays.PunchFailed(friend.ID()) && friend.relays.PunchFailed(home.ID()) })
+		testbed.Await(t, 7*time.Second, "reported", func() bool { return home.relays.PunchFailed(friend.ID()) && friend.relays.PunchFailed(home.ID()) })
 		home.change(func() { home.onlyRelays = false })
 		friend.change(func() { friend.onlyRelays = false })
-		within(t, 12*time.Second, "forgotten", func() bool { return !home.relays.PunchFailed(friend.ID()) && !friend.relays.PunchFailed(home.ID()) })
+		testbed.Await(t, 12*time.Second, "forgotten", func() bool { return !home.relays.PunchFailed(friend.ID()) && !friend.relays.PunchFailed(home.ID()) })
 	})
 }
 

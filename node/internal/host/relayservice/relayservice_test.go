@@ -19,6 +19,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
 )
 
@@ -72,15 +73,7 @@ func newRelay(t *testing.T, o relayservice.Options) relay {
 // await polls, since the relay service counts a request after it has answered.
 func (r relay) await(what string, so func() bool) {
 	r.t.Helper()
-	tick, end := time.NewTicker(time.Millisecond), time.After(time.Minute)
-	defer tick.Stop()
-	for !so() {
-		select {
-		case <-tick.C:
-		case <-end:
-			r.t.Fatalf("waited in vain for %s; %+v", what, r.Stats())
-		}
-	}
+	testbed.Await(r.t, time.Minute, what, so)
 }
 
 func (r relay) reserve(h host.Host) pb.Status {

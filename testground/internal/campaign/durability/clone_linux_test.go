@@ -1,3 +1,5 @@
+//go:build campaign
+
 package durability_test
 
 import (

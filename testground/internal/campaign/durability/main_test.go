@@ -1,3 +1,5 @@
+//go:build campaign
+
 package durability_test
 
 import (
@@ -80,7 +82,7 @@ func replayable(t *testing.T, quick, full int) (int, *rand.Rand) {
 	count := cycles(quick, full)
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("seed %d; replay: go test ./testground/internal/campaign/durability -run '^%s$' -durability.seed=%d -durability.cycles=%d",
+			t.Logf("seed %d; replay: go test -tags campaign ./testground/internal/campaign/durability -run '^%s$' -durability.seed=%d -durability.cycles=%d",
 				*seedFlag, t.Name(), *seedFlag, count)
 		}
 	})

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package events
 
 import (
@@ -15,7 +17,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -32,10 +34,8 @@ func errOf[T any](_ T, err error) error { return err }
 
 // until polls a condition.
 func until(ctx context.Context, what string, ok func() bool) error {
-	for !ok() {
-		if !backoff.Sleep(ctx, latency/2) {
-			return errors.New("no " + what)
-		}
+	if !testbed.Poll(ctx, ok) {
+		return errors.New("no " + what)
 	}
 	return nil
 }

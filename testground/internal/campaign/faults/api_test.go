@@ -1,4 +1,4 @@
-//go:build linux && (amd64 || arm64)
+//go:build campaign && linux && (amd64 || arm64)
 
 package faults
 
@@ -37,7 +37,7 @@ func (m machine) connect(daemon *process.Process, repo string) *api {
 	ctx, cancel := limited(m.T)
 	defer cancel()
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		path, _ := sockfile.Path(m.path(repo)) // after a fault, the socket may lie outside the repo
+		path, _ := sockfile.Path(m.Path(repo)) // after a fault, the socket may lie outside the repo
 		return new(net.Dialer).DialContext(ctx, "unix", path)
 	}
 	a := &api{
@@ -50,7 +50,7 @@ func (m machine) connect(daemon *process.Process, repo string) *api {
 
 // startDaemon returns a daemon that the caller must stop.
 func (m machine) startDaemon(repo string) (*process.Process, *api) {
-	daemon, err := process.Start(m.Context(), m.command("--repo", m.path(repo), "daemon"))
+	daemon, err := process.Start(m.Context(), m.Command("--repo", m.Path(repo), "daemon"))
 	must.Succeed(m.T, err)
 	return daemon, m.connect(daemon, repo)
 }

@@ -1,4 +1,4 @@
-//go:build linux && (amd64 || arm64)
+//go:build campaign && linux && (amd64 || arm64)
 
 package faults
 
@@ -34,7 +34,7 @@ func (m machine) observe(place string, files snapshot, known facts) (facts, erro
 	if len(files) == 0 {
 		return facts{}, nil
 	}
-	m.dir += ".copy"
+	m.Dir += ".copy"
 	m.load(files)
 	defer m.remove()
 	daemon, a := m.startDaemon(place)

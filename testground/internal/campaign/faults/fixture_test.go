@@ -1,4 +1,4 @@
-//go:build linux && (amd64 || arm64)
+//go:build campaign && linux && (amd64 || arm64)
 
 package faults
 
@@ -31,21 +31,21 @@ const (
 
 // newAgedFixture returns a repo with pins, a share, documents and garbage, whose next write merges tables.
 func newAgedFixture(m machine) snapshot {
-	m.write("in/album/a.txt", "a picture", "in/album/sub/b.txt", "another one", "in/old.txt", "an old pin",
+	m.WriteFiles("in/album/a.txt", "a picture", "in/album/sub/b.txt", "another one", "in/old.txt", "an old pin",
 		"in/secret.txt", "a private share", "in/scan.txt", "an attachment", "in/garbage.txt", strings.Repeat("garbage ", 1000))
 	daemon, a := m.startDaemon("repo")
 	must.Succeed(m.T, a.err)
-	m.run("add", "in/album", "in/old.txt")
-	m.run("add", "--no-pin", "in/garbage.txt")
-	m.run("share", "in/secret.txt")
-	m.run("doc", "create", "notes")
-	m.run("doc", "set", "notes", "/title", "Lisbon")
-	m.run("doc", "create", "--private", "diary")
-	m.run("doc", "set", "diary", "/title", "Monday")
-	m.run("doc", "attach", "diary", "/"+attachmentKey, "in/scan.txt")
+	m.Do("add", "in/album", "in/old.txt")
+	m.Do("add", "--no-pin", "in/garbage.txt")
+	m.Do("share", "in/secret.txt")
+	m.Do("doc", "create", "notes")
+	m.Do("doc", "set", "notes", "/title", "Lisbon")
+	m.Do("doc", "create", "--private", "diary")
+	m.Do("doc", "set", "diary", "/title", "Monday")
+	m.Do("doc", "attach", "diary", "/"+attachmentKey, "in/scan.txt")
 	must.Succeed(m.T, daemon.Stop())
-	m.run("config", "set", "limit_up", "100mbit")
-	must.Succeed(m.T, os.RemoveAll(m.path("in")))
+	m.Do("config", "set", "limit_up", "100mbit")
+	must.Succeed(m.T, os.RemoveAll(m.Path("in")))
 	m.age()
 	return m.save(".")
 }
@@ -54,7 +54,7 @@ func newAgedFixture(m machine) snapshot {
 // has any.
 func (m machine) age() {
 	for round := range agingMax {
-		m.write("filler", fmt.Sprint("filler ", round))
+		m.WriteFiles("filler", fmt.Sprint("filler ", round))
 		before := m.save(".")
 		calls := m.trace("add", "filler")
 		m.load(before)
@@ -64,11 +64,11 @@ func (m machine) age() {
 		stateHasTables := slices.ContainsFunc(before, func(e entry) bool { return isTable(e.name, "repo/state") })
 		switch {
 		case !isDue("repo/blocks"):
-			m.run("add", "filler")
+			m.Do("add", "filler")
 		case stateHasTables && !isDue("repo/state"):
-			m.run("doc", "set", "notes", "/round", fmt.Sprint(round)) // leaves the index alone
+			m.Do("doc", "set", "notes", "/round", fmt.Sprint(round)) // leaves the index alone
 		default:
-			must.Succeed(m.T, os.Remove(m.path("filler")))
+			must.Succeed(m.T, os.Remove(m.Path("filler")))
 			return
 		}
 	}
@@ -81,7 +81,7 @@ func isTable(path, folder string) bool {
 
 // trace runs a command without a fault, and returns its calls.
 func (m machine) trace(args ...string) []inject.Call {
-	p, err := inject.Start(m.Context(), m.command(args...), m.dir, inject.Fault{})
+	p, err := inject.Start(m.Context(), m.Command(args...), m.Dir, inject.Fault{})
 	must.Succeed(m.T, err)
 	must.Succeed(m.T, p.Wait())
 	return p.Calls()
@@ -91,7 +91,7 @@ func (m machine) trace(args ...string) []inject.Call {
 func (m machine) loadEarlier() facts {
 	m.load(nil)
 	m.tar("-xzf", earlierArchive)
-	text, err := os.ReadFile(m.path(factsFile))
+	text, err := os.ReadFile(m.Path(factsFile))
 	must.Succeed(m.T, err)
 	var known facts
 	must.Succeed(m.T, json.Unmarshal(text, &known))
@@ -99,7 +99,7 @@ func (m machine) loadEarlier() facts {
 }
 
 func (m machine) tar(args ...string) {
-	_, err := process.Run(m.Context(), process.Command{Path: "tar", Args: append([]string{"-C", m.dir, "--no-same-owner"}, args...)})
+	_, err := process.Run(m.Context(), process.Command{Path: "tar", Args: append([]string{"-C", m.Dir, "--no-same-owner"}, args...)})
 	must.Succeed(m.T, err)
 }
 
@@ -113,6 +113,6 @@ func TestRewriteArchive(t *testing.T) {
 	must.Succeed(t, err)
 	text, err := json.MarshalIndent(known, "", "\t")
 	must.Succeed(t, err)
-	m.write(factsFile, string(text))
+	m.WriteFiles(factsFile, string(text))
 	m.tar("--format=posix", "--sparse", "-czf", earlierArchive, "repo", factsFile)
 }

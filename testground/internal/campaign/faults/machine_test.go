@@ -1,4 +1,4 @@
-//go:build linux && (amd64 || arm64)
+//go:build campaign && linux && (amd64 || arm64)
 
 package faults
 
@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -19,46 +18,19 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
-// A machine is a binary with a folder, which holds every file that the binary writes.
-type machine struct {
-	*testing.T
-	binary, dir string
+// A machine has every file that its program writes in its working folder.
+type machine struct{ process.Machine }
+
+func newMachine(t *testing.T, binary string) machine {
+	return machine{process.Machine{T: t, Program: []string{binary}, Dir: scratch(t), Env: environment, Patience: *timeoutFlag}}
 }
 
-func newMachine(t *testing.T, binary string) machine { return machine{t, binary, scratch(t)} }
-
-func (m machine) path(name string) string { return filepath.Join(m.dir, name) }
-
-func (m machine) command(args ...string) process.Command {
-	env := []string{
-		"P2PNODE_REPO=" + m.path("repo"), "HOME=" + m.dir, "XDG_CACHE_HOME=" + m.path("cache"), "TMPDIR=" + m.dir,
+func environment(dir string) []string {
+	return []string{
+		"P2PNODE_REPO=" + filepath.Join(dir, "repo"), "HOME=" + dir, "XDG_CACHE_HOME=" + filepath.Join(dir, "cache"), "TMPDIR=" + dir,
 		"P2PNODE_NETWORK=faults", "P2PNODE_MDNS=false", "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0",
 		"P2PNODE_GATEWAY=127.0.0.1:0", "P2PNODE_GATEWAY_MODE=pinned",
 		"GOMAXPROCS=1", // saves a third of the time, and the order of calls varies less
-	}
-	return process.Command{Path: m.binary, Args: args, Dir: m.dir, Env: env}
-}
-
-func (m machine) try(args ...string) (string, error) {
-	ctx, cancel := limited(m.T)
-	defer cancel()
-	out, err := process.Run(ctx, m.command(args...))
-	return strings.TrimSpace(out), err
-}
-
-func (m machine) run(args ...string) string {
-	m.Helper()
-	out, err := m.try(args...)
-	must.Succeed(m.T, err)
-	return out
-}
-
-// write takes the names and contents of files in turn.
-func (m machine) write(pairs ...string) {
-	m.Helper()
-	for i := 0; i < len(pairs); i += 2 {
-		must.Succeed(m.T, os.MkdirAll(filepath.Dir(m.path(pairs[i])), 0o777))
-		must.Succeed(m.T, os.WriteFile(m.path(pairs[i]), []byte(pairs[i+1]), 0o666))
 	}
 }
 
@@ -84,14 +56,14 @@ func (s snapshot) digest() string {
 func (m machine) save(name string) snapshot {
 	m.Helper()
 	var s snapshot
-	err := fs.WalkDir(os.DirFS(m.dir), name, func(name string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS(m.Dir), name, func(name string, d fs.DirEntry, err error) error {
 		if err != nil || name == "." {
 			return err
 		}
 		e := entry{name: name}
 		e.info, err = d.Info()
 		if err == nil && d.Type().IsRegular() {
-			e.data, err = readSparse(m.path(name))
+			e.data, err = readSparse(m.Path(name))
 		}
 		if d.IsDir() || d.Type().IsRegular() {
 			s = append(s, e)
@@ -129,9 +101,9 @@ func readSparse(path string) ([]byte, error) {
 // load replaces all files of the machine.
 func (m machine) load(s snapshot) {
 	m.Helper()
-	must.Succeed(m.T, errors.Join(os.RemoveAll(m.dir), os.Mkdir(m.dir, 0o700)))
+	must.Succeed(m.T, errors.Join(os.RemoveAll(m.Dir), os.Mkdir(m.Dir, 0o700)))
 	for _, e := range s {
-		path := m.path(e.name)
+		path := m.Path(e.name)
 		if e.info.IsDir() {
 			must.Succeed(m.T, os.Mkdir(path, e.info.Mode()))
 			continue
@@ -142,4 +114,4 @@ func (m machine) load(s snapshot) {
 	}
 }
 
-func (m machine) remove() { must.Succeed(m.T, os.RemoveAll(m.dir)) }
+func (m machine) remove() { must.Succeed(m.T, os.RemoveAll(m.Dir)) }

@@ -1,4 +1,4 @@
-//go:build linux && (amd64 || arm64)
+//go:build campaign && linux && (amd64 || arm64)
 
 package faults
 
@@ -110,7 +110,7 @@ func try(t *testing.T, s *script, fault inject.Fault, r *row) (hit bool) {
 		}
 		if t.Failed() {
 			t.Logf("output:\n%s", trial.excerpt())
-			t.Logf("replay: go test ./testground/internal/campaign/faults -run '%s$' -faults.only '^%s$' -faults.trials all", t.Name(), r.operation)
+			t.Logf("replay: go test -tags campaign ./testground/internal/campaign/faults -run '%s$' -faults.only '^%s$' -faults.trials all", t.Name(), r.operation)
 		}
 	})
 	return hit

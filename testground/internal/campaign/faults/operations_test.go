@@ -1,4 +1,4 @@
-//go:build linux && (amd64 || arm64)
+//go:build campaign && linux && (amd64 || arm64)
 
 package faults
 
@@ -61,19 +61,19 @@ func command(args ...string) func(machine) []string {
 
 func without(folder string, prepare func(machine) []string) func(machine) []string {
 	return func(m machine) []string {
-		must.Succeed(m.T, os.RemoveAll(m.path(folder)))
+		must.Succeed(m.T, os.RemoveAll(m.Path(folder)))
 		return prepare(m)
 	}
 }
 
 func prepareAdd(m machine) []string {
-	m.write("in/a.txt", "new content", "in/sub/b.txt", "more of it")
+	m.WriteFiles("in/a.txt", "new content", "in/sub/b.txt", "more of it")
 	return []string{"add", "-q", "in"}
 }
 
 // prepareAddWithProfile makes the CID depend on the configuration.
 func prepareAddWithProfile(m machine) []string {
-	m.run("config", "set", "profile", "unixfs-v0-2015")
+	m.Do("config", "set", "profile", "unixfs-v0-2015")
 	return prepareAdd(m)
 }
 
@@ -88,16 +88,16 @@ const oldPin = "bafkreigy5czoitcbxuudtxklkmxl3ul6emqu3rzovd3fgzt22htwqwao5m"
 // prepareLargePinRm pins so many blocks that the derived indexes move from their seal to a database.
 func prepareLargePinRm(m machine) []string {
 	for i := range 1100 {
-		m.write(fmt.Sprint("in/", i), fmt.Sprint("file ", i))
+		m.WriteFiles(fmt.Sprint("in/", i), fmt.Sprint("file ", i))
 	}
-	root := m.run("add", "-q", "in")
-	must.Succeed(m.T, os.RemoveAll(m.path("in")))
+	root := m.Do("add", "-q", "in")
+	must.Succeed(m.T, os.RemoveAll(m.Path("in")))
 	return []string{"pin", "rm", root}
 }
 
 // startSender returns another machine, whose daemon runs until the operation's last trial has ended.
 func (m machine) startSender() machine {
-	sender := newMachine(m.T, m.binary)
+	sender := newMachine(m.T, m.Program[0])
 	daemon, a := sender.startDaemon("repo")
 	m.Cleanup(daemon.Kill)
 	must.Succeed(m.T, a.err)
@@ -107,38 +107,38 @@ func (m machine) startSender() machine {
 // prepareGet updates an older copy, beside a file of the user.
 func prepareGet(m machine) []string {
 	sender := m.startSender()
-	sender.write("in/same.txt", "unchanged", "in/changed.txt", "second version", "in/sub/new.txt", "a new file")
-	m.write("out/same.txt", "unchanged", "out/changed.txt", "first version", "out/own.txt", usersEdit)
-	return []string{"get", sender.run("share", "-q", "in"), "-o", outFolder}
+	sender.WriteFiles("in/same.txt", "unchanged", "in/changed.txt", "second version", "in/sub/new.txt", "a new file")
+	m.WriteFiles("out/same.txt", "unchanged", "out/changed.txt", "first version", "out/own.txt", usersEdit)
+	return []string{"get", sender.Do("share", "-q", "in"), "-o", outFolder}
 }
 
 // prepareFollow brings a second version, which adds, replaces and deletes files, and meets an edit of the user.
 func prepareFollow(m machine) []string {
 	sender := m.startSender()
-	sender.write("in/same.txt", "unchanged", "in/changed.txt", "first version", "in/edited.txt", "original", "in/deleted.txt", "obsolete")
-	follow := []string{"follow", "--once", sender.run("share", "-q", "--live", "--once", "in"), outFolder}
-	m.run(follow...)
-	m.write("out/edited.txt", usersEdit)
-	sender.write("in/changed.txt", "second version", "in/sub/new.txt", "a new file")
-	must.Succeed(m.T, os.Remove(sender.path("in/deleted.txt")))
-	sender.run("share", "--live", "--once", "in")
+	sender.WriteFiles("in/same.txt", "unchanged", "in/changed.txt", "first version", "in/edited.txt", "original", "in/deleted.txt", "obsolete")
+	follow := []string{"follow", "--once", sender.Do("share", "-q", "--live", "--once", "in"), outFolder}
+	m.Do(follow...)
+	m.WriteFiles("out/edited.txt", usersEdit)
+	sender.WriteFiles("in/changed.txt", "second version", "in/sub/new.txt", "a new file")
+	must.Succeed(m.T, os.Remove(sender.Path("in/deleted.txt")))
+	sender.Do("share", "--live", "--once", "in")
 	return follow
 }
 
 // prepareBackup updates a backup, after changes that add and remove segments.
 func prepareBackup(m machine) []string {
-	m.run("backup", "backup")
-	m.run("pin", "rm", oldPin)
-	m.run("gc")
-	m.run(prepareAdd(m)...)
-	m.run("doc", "set", "notes", "/title", "Porto")
+	m.Do("backup", "backup")
+	m.Do("pin", "rm", oldPin)
+	m.Do("gc")
+	m.Do(prepareAdd(m)...)
+	m.Do("doc", "set", "notes", "/title", "Porto")
 	return []string{"backup", "backup"}
 }
 
 // prepareRestore restores a backup, with its key and settings, into a repo that has a pin of its own.
 func prepareRestore(m machine) []string {
-	m.run("backup", "backup")
-	m.run(without("repo", prepareAdd)(m)...)
+	m.Do("backup", "backup")
+	m.Do(without("repo", prepareAdd)(m)...)
 	return []string{"restore", "--key", "--settings", "backup"}
 }
 

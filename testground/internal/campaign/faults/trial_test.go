@@ -1,4 +1,4 @@
-//go:build linux && (amd64 || arm64)
+//go:build campaign && linux && (amd64 || arm64)
 
 package faults
 
@@ -116,12 +116,12 @@ func (s *script) play(tt *testing.T, fault inject.Fault) *trial {
 	t := &trial{script: s, machine: s.home, fault: fault, found: make(map[harm]string)}
 	t.T = tt
 	t.load(s.start)
-	command := t.command(s.args...)
+	command := t.Command(s.args...)
 	if s.embeds {
 		command.Path = *hostFlag
 	}
 	var err error
-	t.process, err = inject.Start(t.Context(), command, t.dir, fault)
+	t.process, err = inject.Start(t.Context(), command, t.Dir, fault)
 	must.Succeed(tt, err)
 	if s.drive == nil {
 		t.awaitAcknowledgement()
@@ -249,7 +249,7 @@ func (t *trial) judge(place string, found facts) {
 
 // repeat runs a failed command again, which must complete the target.
 func (t *trial) repeat() {
-	if _, err := t.machine.try(t.args...); err != nil {
+	if _, err := t.machine.Try(t.args...); err != nil {
 		t.report(outage, "the repeated command fails: %v", err)
 		return
 	}
@@ -259,9 +259,7 @@ func (t *trial) repeat() {
 
 // inspectWithEarlier lets an earlier release read the repo. It must refuse the repo or find every pin.
 func (t *trial) inspectWithEarlier() {
-	earlier := t.machine
-	earlier.binary = *earlierFlag
-	list, err := earlier.try("pin", "ls")
+	list, err := t.With(*earlierFlag).Try("pin", "ls")
 	if err != nil {
 		return
 	}
@@ -293,5 +291,5 @@ func (t *trial) excerpt() string {
 	if t.found[hang] == "" {
 		lines = lines[:min(len(lines), linesMax)]
 	}
-	return strings.ReplaceAll(strings.Join(lines, "\n"), t.dir+"/", "")
+	return strings.ReplaceAll(strings.Join(lines, "\n"), t.Dir+"/", "")
 }

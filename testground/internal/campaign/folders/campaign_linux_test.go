@@ -1,3 +1,5 @@
+//go:build campaign
+
 package folders
 
 import (
@@ -111,12 +113,12 @@ func (c *campaign) script(name string) string { return filepath.Join(c.testdata,
 func (c *campaign) remember() {
 	hook := fmt.Sprintf("sh '%s' $PPID", c.script("inspect.sh"))
 	for _, folder := range folderNames() {
-		must.Succeed(c.T, os.Mkdir(c.publisher.path(folder), 0o755))
+		must.Succeed(c.T, os.Mkdir(c.publisher.Path(folder), 0o755))
 		must.Succeed(c.T, c.publisher.work(folder, 0))
 		share := append([]string{"share", "-q", "--live", "--remember", folder}, c.exclude(folder)...)
-		ticket := c.publisher.run(share...)
+		ticket := c.publisher.Do(share...)
 		for _, m := range c.followers {
-			m.run("follow", "--remember", "--trash-max", "8MB", "--exec", hook, ticket, folder)
+			m.Do("follow", "--remember", "--trash-max", "8MB", "--exec", hook, ticket, folder)
 		}
 	}
 }
@@ -126,7 +128,7 @@ func (c *campaign) exclude(folder string) (flags []string) {
 	flags = []string{"--exclude=*.key"}
 	patterns := append(ignoredIn(folder), ".env")
 	if toolOf(folder) != "git" {
-		must.Succeed(c.T, os.WriteFile(c.publisher.path(folder+"/.gitignore"), []byte(strings.Join(patterns, "\n")), 0o644))
+		must.Succeed(c.T, os.WriteFile(c.publisher.Path(folder+"/.gitignore"), []byte(strings.Join(patterns, "\n")), 0o644))
 		return append(flags, "--gitignore")
 	}
 	for _, pattern := range patterns { // its .git must arrive
@@ -203,11 +205,11 @@ func (c *campaign) compare() error {
 			if !agree(published[folder], followed[folder]) {
 				return fmt.Errorf("the publisher says %+v, and %s says %+v", published[folder], m.name, followed[folder])
 			}
-			args := []string{"-rq", c.publisher.path(folder), folder}
+			args := []string{"-rq", c.publisher.Path(folder), folder}
 			for _, pattern := range append(ignoredIn(folder), ".p2pnode", "*.key", ".env") {
 				args = append(args, "-x", pattern)
 			}
-			out, err := m.try("diff", args...)
+			out, err := m.With("diff").Try(args...)
 			if err != nil {
 				return fmt.Errorf("%s: %w%s", m.name, err, out)
 			}
@@ -228,17 +230,17 @@ func agree(published, followed status) bool {
 
 // checkCopies inspects a follower's repositories, and searches its whole disk, with trash and cache, for excluded bytes.
 func (m *machine) checkCopies() {
-	if leaks, err := m.try("grep", "-rlF", secret, "."); process.Code(err) != 1 {
+	if leaks, err := m.With("grep").Try("-rlF", secret, "."); process.Code(err) != 1 {
 		m.Errorf("%s has excluded bytes in %s: %v", m.name, leaks, err)
 	}
 	for _, folder := range folderNames() {
-		if kept, _ := os.ReadDir(m.path(folder + "/.p2pnode/kept")); len(kept) > 0 { // usually there is no such folder
+		if kept, _ := os.ReadDir(m.Path(folder + "/.p2pnode/kept")); len(kept) > 0 { // usually there is no such folder
 			m.Errorf("%s took published files of %s for its user's edits: %v", m.name, folder, kept)
 		}
 		if toolOf(folder) != "git" {
 			continue
 		}
-		if out, err := m.try("git", "-C", folder, "fsck", "--strict"); err != nil {
+		if out, err := m.With("git").Try("-C", folder, "fsck", "--strict"); err != nil {
 			m.Errorf("%s: %v%s", m.name, err, out)
 		}
 	}

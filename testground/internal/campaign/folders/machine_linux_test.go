@@ -1,3 +1,5 @@
+//go:build campaign
+
 package folders
 
 import (
@@ -19,17 +21,18 @@ const diskSize = "768m"
 
 // A machine is a host with a disk of its own, and default settings.
 type machine struct {
-	*campaign
-	name, home string
-	host       *netns.Host
-	runner     *process.Process
-	usages     []usage
-	mapped     []byte // see writeMapped
+	process.Machine
+	campaign *campaign
+	name     string
+	runner   *process.Process
+	usages   []usage
+	mapped   []byte // see writeMapped
 }
 
 func (c *campaign) newMachine(name string, host *netns.Host) *machine {
-	m := &machine{campaign: c, name: name, home: c.TempDir(), host: host}
-	must.Succeed(c.T, unix.Mount("tmpfs", m.home, "tmpfs", 0, "mode=0700,size="+diskSize))
+	m := &machine{campaign: c, name: name}
+	m.Machine = process.Machine{T: c.T, Program: []string{c.binary}, Dir: c.TempDir(), Env: c.environment, On: host.Do}
+	must.Succeed(c.T, unix.Mount("tmpfs", m.Dir, "tmpfs", 0, "mode=0700,size="+diskSize))
 	c.Cleanup(func() {
 		if m.runner != nil {
 			m.runner.Kill()
@@ -37,35 +40,19 @@ func (c *campaign) newMachine(name string, host *netns.Host) *machine {
 				c.Logf("%s:\n%s", m.name, m.runner.Tail())
 			}
 		}
-		must.Succeed(c.T, unix.Unmount(m.home, unix.MNT_DETACH))
+		must.Succeed(c.T, unix.Unmount(m.Dir, unix.MNT_DETACH))
 	})
 	return m
 }
 
-func (m *machine) path(name string) string { return filepath.Join(m.home, name) }
-
-func (m *machine) command(program string, args ...string) process.Command {
-	env := []string{"HOME=" + m.home, "P2PNODE_REPO=" + m.path("repo"), "XDG_CACHE_HOME=" + m.path("cache"), "SECRET=" + secret, "REPORTS=" + m.reports}
-	return process.Command{Path: program, Args: args, Dir: m.home, Env: env, On: m.host.Do, Tied: true}
+func (c *campaign) environment(home string) []string {
+	return []string{
+		"HOME=" + home, "P2PNODE_REPO=" + filepath.Join(home, "repo"), "XDG_CACHE_HOME=" + filepath.Join(home, "cache"),
+		"SECRET=" + secret, "REPORTS=" + c.reports,
+	}
 }
 
-func (m *machine) try(program string, args ...string) (string, error) {
-	out, err := process.Run(m.Context(), m.command(program, args...))
-	return strings.TrimSpace(out), err
-}
-
-func (m *machine) run(args ...string) string {
-	m.Helper()
-	out, err := m.try(m.binary, args...)
-	must.Succeed(m.T, err)
-	return out
-}
-
-func (m *machine) start() {
-	var err error
-	m.runner, err = process.Start(m.Context(), m.command(m.binary, "folders", "run"))
-	must.Succeed(m.T, err)
-}
+func (m *machine) start() { m.runner = m.Start("folders", "run") }
 
 func (m *machine) checkRunning() {
 	select {
@@ -84,7 +71,7 @@ type status struct {
 // statuses returns the status of each folder, by its name.
 func (m *machine) statuses() map[string]status {
 	all := make(map[string]status)
-	for line := range strings.Lines(m.run("--json", "folders", "ls")) {
+	for line := range strings.Lines(m.Do("--json", "folders", "ls")) {
 		var s status
 		must.Succeed(m.T, json.Unmarshal([]byte(line), &s))
 		if s.Type == "item" {
@@ -97,7 +84,7 @@ func (m *machine) statuses() map[string]status {
 // measure records the present usage of the machine.
 func (m *machine) measure(quarter int) {
 	var disk unix.Statfs_t
-	must.Succeed(m.T, unix.Statfs(m.home, &disk))
+	must.Succeed(m.T, unix.Statfs(m.Dir, &disk))
 	memory, err := m.runner.Memory()
 	must.Succeed(m.T, err)
 	descriptors, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", m.runner.Pid()))

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package folders
 
 import (
@@ -47,8 +49,8 @@ func (m *machine) work(folder string, round int) error {
 	if toolOf(folder) == "mapped" {
 		return m.writeMapped(folder, round)
 	}
-	c := m.command("sh", m.script("tools.sh"), toolOf(folder), fmt.Sprint(round))
-	c.Dir = m.path(folder)
+	c := m.With("sh").Command(m.campaign.script("tools.sh"), toolOf(folder), fmt.Sprint(round))
+	c.Dir = m.Path(folder)
 	_, err := process.Run(m.Context(), c)
 	return err
 }
@@ -56,7 +58,7 @@ func (m *machine) work(folder string, round int) error {
 // writeMapped changes a file through a mapping that lasts for the whole run, and so sends no event.
 func (m *machine) writeMapped(folder string, round int) error {
 	if round == 0 {
-		name := m.path(folder + "/readings")
+		name := m.Path(folder + "/readings")
 		must.Succeed(m.T, os.WriteFile(name, make([]byte, mappedSize), 0o644))
 		f, err := os.OpenFile(name, os.O_RDWR, 0)
 		must.Succeed(m.T, err)

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package growth
 
 import (
@@ -18,6 +20,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
@@ -146,11 +149,11 @@ func (w *world) getInPlace(ctx context.Context) error {
 // joinGuest links the node by $ticket, and waits until the guest has its documents.
 func (w *world) joinGuest(ctx context.Context) error {
 	_, err := w.peers["self"].client.JoinLink(ctx, w.vars["ticket"], "self")
+	if err != nil {
+		return err
+	}
 	own, _ := w.peers["self"].Docs() // both are open
 	guests, _ := w.peers["guest"].Docs()
-	for err == nil && len(guests.Docs()) < len(own.Docs()) {
-		time.Sleep(20 * time.Millisecond) // a replica announces no new documents
-		err = ctx.Err()
-	}
-	return err
+	testbed.Poll(ctx, func() bool { return len(guests.Docs()) >= len(own.Docs()) })
+	return ctx.Err()
 }

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package growth
 
 import (
@@ -204,11 +206,7 @@ func awaitPeak(p *process.Process) (peak int64) {
 }
 
 // cpu returns the daemon's CPU time in seconds.
-func (b bench) cpu() float64 {
-	var now unix.Timespec
-	must.Succeed(b.t, unix.ClockGettime(int32(^b.Pid()<<3|2), &now)) // as clock_getcpuclockid(3) computes the clock
-	return time.Duration(now.Nano()).Seconds()
-}
+func (b bench) cpu() float64 { return must.Get(process.CPUTime(b.Pid())).Seconds() }
 
 // settle waits until the daemon uses less than 1 % of a processor, or for five minutes.
 func (b bench) settle() {

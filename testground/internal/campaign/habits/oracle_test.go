@@ -1,4 +1,4 @@
-//go:build linux
+//go:build campaign && linux
 
 package habits
 
@@ -18,6 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -60,8 +61,9 @@ type repo struct {
 	dir     string
 	want    history
 	format  int
-	writer  release // has opened it last
-	daemon  *daemon // nil while none runs
+	writer  release          // has opened it last
+	daemon  *process.Process // nil while none runs
+	runs    release          // the daemon's
 	trust   trust
 	mixed   bool     // it was copied over another, and this code has not opened it since
 	source  string   // for a mixed repo, the same copy made into an empty folder; "" if the repo has changed since
@@ -190,8 +192,7 @@ func (w *world) followAdvice(r *repo) {
 // drop ends the use of a repo.
 func (w *world) drop(r *repo) {
 	if r.daemon != nil {
-		r.daemon.end(syscall.SIGKILL)
-		r.daemon = nil
+		r.endDaemon(syscall.SIGKILL)
 	}
 	w.repos = slices.DeleteFunc(w.repos, func(other *repo) bool { return other == r })
 }

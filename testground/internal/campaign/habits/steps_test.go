@@ -1,4 +1,4 @@
-//go:build linux
+//go:build campaign && linux
 
 package habits
 
@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 const (
@@ -94,7 +94,7 @@ func (w *world) drawStep() step {
 // drawRelease returns the release of a repo's daemon, or else one that reads its format. Operators mostly stay with theirs.
 func (w *world) drawRelease(r *repo) release {
 	if r.daemon != nil {
-		return r.daemon.release
+		return r.runs
 	}
 	able := slices.DeleteFunc(slices.Clone(w.releases), func(x release) bool { return x.format < r.format })
 	if slices.Contains(able, r.writer) {
@@ -228,7 +228,8 @@ func (w *world) start(r *repo) bool {
 	a := w.drawRelease(r).byUser()
 	w.tell("%s starts a daemon on %s", a.name, r.dir)
 	started := w.act(r, a, func() (err error) {
-		r.daemon, err = w.startDaemon(a.release, r.dir)
+		r.runs = a.release
+		r.daemon, err = w.machine(a.byUser(), r.dir).StartDaemon()
 		return err
 	})
 	if started {
@@ -245,8 +246,7 @@ func (w *world) endDaemon(r *repo, signal syscall.Signal) bool {
 		return false
 	}
 	w.tell("the daemon of %s is %v", r.dir, signal)
-	r.daemon.end(signal)
-	r.daemon = nil
+	r.endDaemon(signal)
 	return true
 }
 
@@ -365,7 +365,7 @@ func (w *world) runTwice(r *repo) bool {
 	a := w.current().byUser()
 	w.tell("%s adds to %s, which shares %s with %s", a.name, second, name, r.dir)
 	_, err := w.run(a, second, "a second process", "add", "-q", "-")
-	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != exitLocked {
+	if process.Code(err) != exitLocked {
 		w.Fatalf("the second process ends with %v, want exit code %d", err, exitLocked)
 	}
 	if r.daemon != nil {
@@ -376,7 +376,7 @@ func (w *world) runTwice(r *repo) bool {
 
 // cleanFullDisk removes a pin and a document while no byte is free.
 func (w *world) cleanFullDisk(r *repo) bool {
-	if r.daemon != nil && r.daemon.isEarlier() {
+	if r.daemon != nil && r.runs.isEarlier() {
 		return false
 	}
 	writer := w.drawRelease(r).byUser()

@@ -1,13 +1,10 @@
-//go:build linux
+//go:build campaign && linux
 
 package habits
 
 import (
-	"bufio"
-	"bytes"
-	"context"
+	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -15,11 +12,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 const (
@@ -27,8 +24,6 @@ const (
 	user = 65534
 	// diskSize fits two repos, their copies and a large document.
 	diskSize = "600m"
-	// commandTime is the time after which a command counts as hung.
-	commandTime = 5 * time.Minute
 )
 
 // A release is a version of the program.
@@ -99,7 +94,7 @@ func (w *world) mountDisk() string {
 func (w *world) close() {
 	for _, r := range w.repos {
 		if r.daemon != nil {
-			r.daemon.end(syscall.SIGKILL)
+			r.endDaemon(syscall.SIGKILL)
 		}
 	}
 	if w.Failed() {
@@ -135,30 +130,24 @@ type actor struct {
 
 func (r release) byUser() actor { return actor{r, user} }
 
-func (w *world) command(ctx context.Context, a actor, dir string, args ...string) *exec.Cmd {
-	c := exec.CommandContext(ctx, a.binary, append([]string{"--repo", dir}, args...)...)
-	c.Dir = w.aside
-	c.Env = []string{
-		"HOME=" + w.aside, "TMPDIR=" + w.aside, "GOMAXPROCS=1",
+// machine returns the place in which an actor works on the repo in dir, with none of root's variables.
+func (w *world) machine(a actor, dir string) process.Machine {
+	id := fmt.Sprint(a.uid)
+	return process.Machine{T: w.T, Dir: w.aside, Program: []string{
+		"setpriv", "--reuid", id, "--regid", id, "--clear-groups",
+		"env", "-i", "HOME=" + w.aside, "TMPDIR=" + w.aside, "GOMAXPROCS=1",
 		"P2PNODE_NETWORK=habits", "P2PNODE_MDNS=false", "P2PNODE_GATEWAY=off", "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0",
-	}
-	c.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: a.uid, Gid: a.uid}}
-	return c
+		a.binary, "--repo", dir,
+	}}
 }
 
 // run runs a command on the repo in dir, and returns its output.
 func (w *world) run(a actor, dir, input string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(w.Context(), commandTime)
-	defer cancel()
-	var stderr bytes.Buffer
-	c := w.command(ctx, a, dir, args...)
-	c.Stdin, c.Stderr = strings.NewReader(input), &stderr
-
-	out, err := c.Output()
-	if err != nil {
-		err = fmt.Errorf("%s: %s: %w: %.600s", a.name, strings.Join(args, " "), err, &stderr)
+	out, err := w.machine(a, dir).TryWithInput(input, args...)
+	if exit, ok := errors.AsType[*process.ExitError](err); ok {
+		exit.Command = a.name + ": " + strings.Join(args, " ")
 	}
-	return strings.TrimSpace(string(out)), err
+	return out, err
 }
 
 // shell runs a script as root, with the arguments $1 and on.
@@ -172,34 +161,11 @@ func (w *world) shell(script string, args ...string) error {
 	return nil
 }
 
-type daemon struct {
-	release
-	process *exec.Cmd
-}
-
-// startDaemon returns once the daemon serves.
-func (w *world) startDaemon(r release, dir string) (*daemon, error) {
-	d := &daemon{r, w.command(context.Background(), r.byUser(), dir, "daemon")}
-	stderr, err := d.process.StderrPipe()
-	must.Succeed(w.T, err)
-	must.Succeed(w.T, d.process.Start())
-	watchdog := time.AfterFunc(commandTime, func() { _ = d.process.Process.Kill() })
-	defer watchdog.Stop()
-
-	var said []string
-	for lines := bufio.NewScanner(stderr); lines.Scan(); {
-		if lines.Text() == "ready" {
-			go io.Copy(io.Discard, stderr)
-			return d, nil
-		}
-		said = append(said, lines.Text())
-	}
-	return nil, fmt.Errorf("%s: daemon: %w: %.600s", r.name, d.process.Wait(), strings.Join(said, "\n"))
-}
-
-func (d *daemon) end(signal syscall.Signal) {
-	_ = d.process.Process.Signal(signal) // it may have ended
-	_ = d.process.Wait()                 // the checks judge what it has left
+// endDaemon waits for the end of the repo's daemon. The checks judge what it has left.
+func (r *repo) endDaemon(signal syscall.Signal) {
+	r.daemon.Signal(signal)
+	<-r.daemon.Done()
+	r.daemon = nil
 }
 
 // fillDisk takes all but free bytes of the disk, until the result is called.

@@ -1,8 +1,9 @@
+//go:build campaign
+
 package tour
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"io"
 	"io/fs"
@@ -10,7 +11,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -24,42 +24,27 @@ import (
 // stepMax bounds one command. An emulator on a busy machine is slow.
 const stepMax = 3 * time.Minute
 
-// A machine is a program with a working folder, which holds its repo. Paths are relative, so they suit every system.
-type machine struct {
-	*testing.T
-	program []string
-	dir     string
-}
+// A machine keeps its repo in its working folder. Paths are relative, so they suit every system.
+type machine struct{ process.Machine }
 
-func (m machine) command(args []string) process.Command {
-	env := []string{
-		"P2PNODE_REPO=repo", "P2PNODE_NETWORK=tour", "P2PNODE_MDNS=false", "P2PNODE_GATEWAY=127.0.0.1:0",
-		"P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0,/ip4/127.0.0.1/udp/0/quic-v1",
+func newMachine(t *testing.T, program ...string) machine {
+	env := func(dir string) []string {
+		env := []string{
+			"P2PNODE_REPO=repo", "P2PNODE_NETWORK=tour", "P2PNODE_MDNS=false", "P2PNODE_GATEWAY=127.0.0.1:0",
+			"P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0,/ip4/127.0.0.1/udp/0/quic-v1",
+		}
+		if strings.HasSuffix(program[len(program)-1], ".exe") { // wine.sh keeps its own files in the cache
+			return env
+		}
+		return append(env, "XDG_CACHE_HOME="+filepath.Join(dir, "cache"))
 	}
-	if !strings.HasSuffix(m.program[len(m.program)-1], ".exe") { // wine.sh keeps its own files there
-		env = append(env, "XDG_CACHE_HOME="+filepath.Join(m.dir, "cache"))
-	}
-	return process.Command{Path: m.program[0], Args: slices.Concat(m.program[1:], args), Dir: m.dir, Env: env}
-}
-
-func (m machine) try(args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(m.Context(), stepMax)
-	defer cancel()
-	out, err := process.Run(ctx, m.command(args))
-	return strings.TrimSpace(out), err
-}
-
-func (m machine) run(args ...string) string {
-	m.Helper()
-	out, err := m.try(args...)
-	must.Succeed(m, err)
-	return out
+	return machine{process.Machine{T: t, Program: program, Dir: t.TempDir(), Env: env, Patience: stepMax}}
 }
 
 // expect runs a command whose output must contain want.
 func (m machine) expect(want string, args ...string) {
 	m.Helper()
-	if got := m.run(args...); !strings.Contains(got, want) {
+	if got := m.Do(args...); !strings.Contains(got, want) {
 		m.Fatalf("%v prints %q, want %q", args, got, want)
 	}
 }
@@ -67,36 +52,15 @@ func (m machine) expect(want string, args ...string) {
 // start returns a running command once it has printed a match of expr.
 func (m machine) start(expr string, args ...string) *process.Process {
 	m.Helper()
-	p, err := process.Start(m.Context(), m.command(args))
-	must.Succeed(m, err)
-	m.Cleanup(p.Kill)
-	m.await(p, expr)
+	p := m.Start(args...)
+	m.Await(p, expr)
 	return p
-}
-
-func (m machine) daemon() *process.Process { return m.start("^ready$", "daemon") }
-
-// await returns the first match of expr in the output of p.
-func (m machine) await(p *process.Process, expr string) string {
-	m.Helper()
-	ctx, cancel := context.WithTimeout(m.Context(), stepMax)
-	defer cancel()
-	re := regexp.MustCompile(expr)
-	line, err := p.Await(ctx, re.MatchString)
-	must.Succeed(m, err)
-	return re.FindString(line)
-}
-
-func (m machine) write(name, content string) {
-	m.Helper()
-	must.Succeed(m, os.MkdirAll(filepath.Dir(filepath.Join(m.dir, name)), 0o777))
-	must.Succeed(m, os.WriteFile(filepath.Join(m.dir, name), []byte(content), 0o666))
 }
 
 // sums returns the checksums of the files below a folder.
 func (m machine) sums(folder string) map[string][sha256.Size]byte {
 	m.Helper()
-	sums, files := make(map[string][sha256.Size]byte), os.DirFS(filepath.Join(m.dir, folder))
+	sums, files := make(map[string][sha256.Size]byte), os.DirFS(filepath.Join(m.Dir, folder))
 	must.Succeed(m, fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		if name == mirror.StateName {
 			return fs.SkipDir

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package tour
 
 import (
@@ -34,7 +36,7 @@ func TestTour(t *testing.T) {
 		"publish": publish, "follow": func(guest, host machine) { publish(host, guest) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			story(machine{t, append(strings.Fields(*wrapper), *program), t.TempDir()}, machine{t, []string{native}, t.TempDir()})
+			story(newMachine(t, append(strings.Fields(*wrapper), *program)...), newMachine(t, native))
 		})
 	}
 }
@@ -43,115 +45,115 @@ func TestTour(t *testing.T) {
 func (m machine) makeAlbum() {
 	film := make([]byte, 5<<20+1)
 	rand.Read(film[2<<20:]) // it starts with a hole
-	m.write("album/film.bin", string(film))
-	m.write("album/style.css", "p {}")
-	m.write("album/empty", "")
-	m.write("album/Grüße 日本/note.txt", "hello")
-	m.write("album/"+strings.Repeat("a-path-beyond-260-characters/", 10)+"deep.txt", "deep")
+	m.WriteFiles("album/film.bin", string(film))
+	m.WriteFiles("album/style.css", "p {}")
+	m.WriteFiles("album/empty", "")
+	m.WriteFiles("album/Grüße 日本/note.txt", "hello")
+	m.WriteFiles("album/"+strings.Repeat("a-path-beyond-260-characters/", 10)+"deep.txt", "deep")
 }
 
 // ticketLine matches the line in which share prints its ticket.
 const ticketLine = `^p2p\w{50,}$`
 
 func send(guest, host machine) {
-	host.run("init")
+	host.Do("init")
 	for _, how := range []string{"--in-place", "--preserve-mtime"} {
 		guest.makeAlbum()
 		share := guest.start("serving until", "share", how, "album")
-		host.run("get", guest.await(share, ticketLine), "-o", "copy")
+		host.Do("get", guest.Await(share, ticketLine), "-o", "copy")
 		host.expectCopy("copy", guest)
-		guest.run("stop")
+		guest.Do("stop")
 		must.Succeed(guest, share.Wait())
 	}
 }
 
 func receive(guest, host machine) {
-	guest.run("init")
-	host.daemon()
+	guest.Do("init")
+	must.Get(host.StartDaemon())
 	for range 2 { // the second round updates the copies
 		host.makeAlbum()
-		ticket := host.run("share", "album")
-		guest.run("get", "--in-place", ticket, "-o", "once")
+		ticket := host.Do("share", "album")
+		guest.Do("get", "--in-place", ticket, "-o", "once")
 		guest.expectCopy("once", host)
-		guest.run("get", ticket, "-o", "copy")
+		guest.Do("get", ticket, "-o", "copy")
 		guest.expectCopy("copy", host)
 	}
-	guest.expect(host.run("add", "-q", "--only-hash", "album"), "add", "-q", "--only-hash", "copy")
+	guest.expect(host.Do("add", "-q", "--only-hash", "album"), "add", "-q", "--only-hash", "copy")
 }
 
 func serve(guest, host machine) {
 	guest.makeAlbum()
-	daemon := guest.daemon()
-	cid := guest.run("add", "-q", "album")
+	daemon := must.Get(guest.StartDaemon())
+	cid := guest.Do("add", "-q", "album")
 	daemon.Kill()
-	daemon = guest.daemon()
+	daemon = must.Get(guest.StartDaemon())
 	guest.expect(cid, "pin", "ls")
 	guest.expect("film.bin", "ls", cid)
-	guest.expectStyleSheet(guest.await(daemon, `http://[0-9.:]+`) + "/ipfs/" + cid + "/style.css")
-	page, _, _ := strings.Cut(guest.run("ui", "--no-open"), "#")
+	guest.expectStyleSheet(guest.Await(daemon, `http://[0-9.:]+`) + "/ipfs/" + cid + "/style.css")
+	page, _, _ := strings.Cut(guest.Do("ui", "--no-open"), "#")
 	guest.expectStyleSheet(page + "style.css")
 
-	host.daemon()
-	host.run("peers", "connect", guest.await(daemon, `/ip4/\S+/quic-v1/p2p/\w+`))
-	host.run("get", cid, "-o", "copy")
+	must.Get(host.StartDaemon())
+	host.Do("peers", "connect", guest.Await(daemon, `/ip4/\S+/quic-v1/p2p/\w+`))
+	host.Do("get", cid, "-o", "copy")
 	host.expectCopy("copy", guest)
 	host.makeAlbum()
-	guest.run("get", host.run("share", "album"), "-o", "copy")
+	guest.Do("get", host.Do("share", "album"), "-o", "copy")
 	guest.expectCopy("copy", host)
-	guest.run("status")
-	guest.run("stop")
+	guest.Do("status")
+	guest.Do("stop")
 	must.Succeed(guest, daemon.Wait())
 }
 
 // publish edits, renames and deletes in a live folder.
 func publish(from, to machine) {
 	from.makeAlbum()
-	from.daemon()
-	ticket := from.run("share", "--live", "--once", "album")
-	to.run("follow", "--once", ticket, "copy")
+	must.Get(from.StartDaemon())
+	ticket := from.Do("share", "--live", "--once", "album")
+	to.Do("follow", "--once", ticket, "copy")
 	to.expectCopy("copy", from)
 
-	from.write("album/style.css", "p { margin: 0 }")
-	must.Succeed(from, os.Rename(filepath.Join(from.dir, "album/film.bin"), filepath.Join(from.dir, "album/renamed.bin")))
-	must.Succeed(from, os.RemoveAll(filepath.Join(from.dir, "album/Grüße 日本")))
+	from.WriteFiles("album/style.css", "p { margin: 0 }")
+	must.Succeed(from, os.Rename(filepath.Join(from.Dir, "album/film.bin"), filepath.Join(from.Dir, "album/renamed.bin")))
+	must.Succeed(from, os.RemoveAll(filepath.Join(from.Dir, "album/Grüße 日本")))
 	from.start(ticketLine, "share", "--live", "album")
 	to.start("^hooked", "follow", "--exec", "echo hooked", ticket, "copy")
 	to.expectCopy("copy", from)
 }
 
 func documents(guest, host machine) {
-	guest.daemon()
-	host.daemon()
-	host.run("doc", "create", "--private", "trip")
-	host.run("doc", "set", "trip", "/metres", "5000000000") // more than 32 bits
-	guest.run("doc", "open", host.run("doc", "share", "trip", "--role", "write"), "--name", "trip", "--wait-role")
+	must.Get(guest.StartDaemon())
+	must.Get(host.StartDaemon())
+	host.Do("doc", "create", "--private", "trip")
+	host.Do("doc", "set", "trip", "/metres", "5000000000") // more than 32 bits
+	guest.Do("doc", "open", host.Do("doc", "share", "trip", "--role", "write"), "--name", "trip", "--wait-role")
 	guest.start("5000000000", "doc", "changes", "trip")
-	guest.write("plan.txt", "by train")
-	guest.run("doc", "attach", "trip", "/plan", "plan.txt")
-	guest.run("doc", "set", "trip", "/title", "Lisboa é linda")
+	guest.WriteFiles("plan.txt", "by train")
+	guest.Do("doc", "attach", "trip", "/plan", "plan.txt")
+	guest.Do("doc", "set", "trip", "/title", "Lisboa é linda")
 	host.start("Lisboa é linda", "doc", "changes", "trip")
 	host.expect("by train", "doc", "cat", "trip", "/plan")
-	guest.expect(host.run("doc", "get", "trip"), "doc", "get", "trip")
+	guest.expect(host.Do("doc", "get", "trip"), "doc", "get", "trip")
 }
 
 func maintain(guest, host machine) {
 	guest.makeAlbum()
-	cid := guest.run("add", "-q", "album")
-	guest.run("backup", "saved")
-	guest.run("config", "set", "storage_max", "50GB")
-	guest.run("backup", "saved")
-	guest.run("pin", "rm", cid)
-	guest.run("gc")
-	guest.run("verify", "--rebuild-index")
-	guest.run("restore", "saved")
+	cid := guest.Do("add", "-q", "album")
+	guest.Do("backup", "saved")
+	guest.Do("config", "set", "storage_max", "50GB")
+	guest.Do("backup", "saved")
+	guest.Do("pin", "rm", cid)
+	guest.Do("gc")
+	guest.Do("verify", "--rebuild-index")
+	guest.Do("restore", "saved")
 	guest.expect("p {}", "cat", cid+"/style.css")
-	if _, err := guest.try("pin", "add", "no-cid"); process.Code(err) != 2 {
+	if _, err := guest.Try("pin", "add", "no-cid"); process.Code(err) != 2 {
 		guest.Fatalf("a usage error: %v, want exit code 2", err)
 	}
 
-	host.dir = guest.dir // the disk moves to the other machine
-	host.run("restore", "--repo", "other", "saved")
-	host.run("get", "--repo", "other", cid, "-o", "copy")
+	host.Dir = guest.Dir // the disk moves to the other machine
+	host.Do("restore", "--repo", "other", "saved")
+	host.Do("get", "--repo", "other", cid, "-o", "copy")
 	host.expectCopy("copy", guest)
 }
 
@@ -161,24 +163,24 @@ func typed(guest, _ machine) {
 		guest.Skip("only for Windows")
 	}
 	for _, name := range []string{"1.jpg", "2.JPG", ".3.jpg", "secret/4.jpg"} {
-		guest.write("My Pictures/"+name, name)
+		guest.WriteFiles("My Pictures/"+name, name)
 	}
-	guest.daemon()
-	list := guest.run("ls", guest.run("share", "--bundle", `my*\*.jpg`))
+	must.Get(guest.StartDaemon())
+	list := guest.Do("ls", guest.Do("share", "--bundle", `my*\*.jpg`))
 	if strings.Count(list, "\n") != 1 || !strings.Contains(list, "2.JPG") {
 		guest.Errorf("the wildcard shares %q, want 1.jpg and 2.JPG", list)
 	}
 	// Tab completes .\My Pictures\, whose backslash escapes the quote.
-	if added := guest.run("add", `.\My Pictures"`, "--exclude", `.\my pictures\Secret"`); strings.Contains(added, "secret") {
+	if added := guest.Do("add", `.\My Pictures"`, "--exclude", `.\my pictures\Secret"`); strings.Contains(added, "secret") {
 		guest.Errorf("an excluded folder was added: %s", added)
 	}
-	guest.expect("4.jpg", "cat", guest.run("add", "-q", "My Pictures")+`\secret\4.jpg`)
+	guest.expect("4.jpg", "cat", guest.Do("add", "-q", "My Pictures")+`\secret\4.jpg`)
 	for want, args := range map[string][]string{
 		"wildcards of *.png": {"add", "*.png"},
 		"name one of them":   {"key", "import", "site", `My Pictures\?.jpg`},
 		"closing quote":      {"add", `My Pictures" --exclude secret`},
 	} {
-		if _, err := guest.try(args...); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := guest.Try(args...); err == nil || !strings.Contains(err.Error(), want) {
 			guest.Errorf("%v: %v, want an error with %q", args, err, want)
 		}
 	}

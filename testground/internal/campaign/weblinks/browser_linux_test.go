@@ -1,3 +1,5 @@
+//go:build campaign
+
 package weblinks
 
 import (
@@ -7,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/chromium"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
@@ -32,7 +35,7 @@ func (l lab) newBrowser() *browser {
 
 func (b *browser) await(condition string) {
 	b.Helper()
-	b.until(condition, func() bool { return b.eval(condition)["value"] == true })
+	testbed.Await(b, patience, condition, func() bool { return b.eval(condition)["value"] == true })
 }
 
 func (b *browser) see(text string) {
@@ -89,6 +92,6 @@ func (l lab) chromium(link string) *browser {
 // expect waits for a download, compares it with a file, and removes it.
 func (b *browser) expect(name, original string) {
 	path := filepath.Join(b.folder, name)
-	b.until("download", func() bool { return b.size(path) > 0 })
+	testbed.Await(b, patience, "download", func() bool { return b.size(path) > 0 })
 	b.sh(b.visitor, "cmp %s %s; rm %[1]s", path, original)
 }

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package weblinks
 
 import (
@@ -9,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -86,7 +89,7 @@ func (g gatewayLab) startProxy(command, config string) {
 	must.Do(os.Chmod(dir, 0o711))
 	must.Do(os.WriteFile(filepath.Join(dir, "config"), []byte(config), 0o600))
 	g.start(g.host, command, dir)
-	g.until("proxy", func() bool { return g.status("http://10.9.0.2/") != "000" })
+	testbed.Await(g, patience, "proxy", func() bool { return g.status("http://10.9.0.2/") != "000" })
 }
 
 // want has the visitor save a path as "got", and checks what curl writes out for a format.

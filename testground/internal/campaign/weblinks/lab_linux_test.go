@@ -1,3 +1,5 @@
+//go:build campaign
+
 package weblinks
 
 import (
@@ -15,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
@@ -72,33 +75,26 @@ func (l lab) lanBytes(h *netns.Host) float64 {
 	return number(l.sh(h, `awk '/lan:/ { print $10 }' /proc/net/dev`))
 }
 
+// shell returns a machine whose commands are scripts.
+func (l lab) shell(h *netns.Host) process.Machine {
+	return process.Machine{T: l.T, Dir: l.dir, On: h.Do, Patience: patience, Program: []string{
+		"env", "-i", "HOME=" + l.dir, "LC_ALL=C.UTF-8", "PATH=" + filepath.Dir(*binary) + ":" + os.Getenv("PATH"), "sh", "-ec",
+	}}
+}
+
 func (l lab) command(h *netns.Host, format string, args ...any) process.Command {
-	return process.Command{Path: "env", Dir: l.dir, On: h.Do, Tied: true, Args: []string{"-i", "HOME=" + l.dir, "LC_ALL=C.UTF-8",
-		"PATH=" + filepath.Dir(*binary) + ":" + os.Getenv("PATH"), "sh", "-ec", fmt.Sprintf(format, args...)}}
+	return l.shell(h).Command(fmt.Sprintf(format, args...))
 }
 
 func (l lab) sh(h *netns.Host, format string, args ...any) string {
 	l.Helper()
-	out, err := process.Run(l.Context(), l.command(h, format, args...))
-	if err != nil {
-		l.Fatal(err, out)
-	}
-	return strings.TrimSpace(out)
+	return l.shell(h).Do(fmt.Sprintf(format, args...))
 }
 
 func (l lab) start(h *netns.Host, format string, args ...any) *process.Process {
 	p := must.Get(process.Start(context.WithoutCancel(l.Context()), l.command(h, "exec "+format, args...)))
 	l.Cleanup(func() { p.Stop() })
 	return p
-}
-
-func (l lab) until(what string, ok func() bool) {
-	l.Helper()
-	for began := time.Now(); !ok(); time.Sleep(100 * time.Millisecond) {
-		if time.Since(began) > patience {
-			l.Fatal("no " + what)
-		}
-	}
 }
 
 // daemon writes its log to REPO.log.
@@ -108,7 +104,7 @@ func (l lab) daemon(h *netns.Host, repo string) *process.Process {
 		return strings.Count(string(log), "\nready\n")
 	}
 	before, p := starts(), l.start(h, "p2pnode --repo %s daemon --no-mdns --log-level debug >>%[1]s.log 2>&1", repo)
-	l.until("daemon", func() bool { return starts() > before })
+	testbed.Await(l, patience, "daemon", func() bool { return starts() > before })
 	return p
 }
 
@@ -156,7 +152,4 @@ func (l lab) atMost(what string, got, limit float64) {
 
 func number(text string) float64 { return must.Get(strconv.ParseFloat(text, 64)) }
 
-func cpuSeconds(p *process.Process) float64 {
-	stat := strings.Fields(string(must.Get(os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid())))))
-	return (number(stat[13]) + number(stat[14])) / 100
-}
+func cpuSeconds(p *process.Process) float64 { return must.Get(process.CPUTime(p.Pid())).Seconds() }

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package weblinks
 
 import (
@@ -24,6 +26,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
@@ -137,7 +140,7 @@ func TestPeerSavesFolder(t *testing.T) {
 	b.see(markup)
 	b.save("Save as zip")
 	b.look("saved")
-	l.until("download", func() bool { return l.size(b.folder+"/holiday.zip") > 0 })
+	testbed.Await(l, patience, "download", func() bool { return l.size(b.folder+"/holiday.zip") > 0 })
 	l.sh(l.visitor, "python3 -m zipfile -e %s/holiday.zip out; diff -r holiday out/holiday", b.folder)
 	b.click("été")
 	b.click("Show more")
@@ -157,7 +160,7 @@ func TestPeerInEachBrowser(t *testing.T) {
 	l := newPeerLab(t)
 	l.write("small.bin", 16<<20)
 	l.start(l.sender, "p2pnode --repo sender share -q --browser small.bin >ticket") // without a daemon
-	l.until("ticket", func() bool { return l.size("ticket") > 0 })
+	testbed.Await(l, patience, "ticket", func() bool { return l.size("ticket") > 0 })
 
 	l.eachBrowser(func(l lab, open func(lab, string) *browser) {
 		for _, page := range []string{pagesURL, "file://" + *pages + "/index.html"} {
@@ -276,7 +279,7 @@ func TestPeerHeliaBesideKubo(t *testing.T) {
 	root := l.sh(l.sender, "p2pnode --repo sender add -q public.bin")
 	l.sh(l.host, "%s init && p2pnode --repo sender car export %s | %[1]s dag import", *kubo, root)
 	l.start(l.host, "env IPFS_TELEMETRY=off %s daemon >kubo.log 2>&1", *kubo)
-	l.until("Kubo", func() bool { return l.sh(l.host, "grep -c 'Daemon is ready' kubo.log || true") == "1" })
+	testbed.Await(l, patience, "Kubo", func() bool { return l.sh(l.host, "grep -c 'Daemon is ready' kubo.log || true") == "1" })
 	addrs := []string{
 		l.sh(l.sender, "p2pnode --repo sender id | grep '%s/.*webtransport'", l.sender.Addr()),
 		l.sh(l.host, `%s id -f '<addrs>\n' | grep '%s/.*webtransport'`, *kubo, l.host.Addr()),
@@ -304,7 +307,7 @@ func TestPeerVerifiedFetch(t *testing.T) {
 	provider := l.sh(l.sender, "p2pnode --repo sender id | grep %s/tcp", l.sender.Addr())
 	l.sh(l.visitor, "p2pnode --repo router init; for s in 'gateway_routing true' 'gateway_mode no-fetch' 'bootstrap %s'; do p2pnode --repo router config set $s; done", provider)
 	l.daemon(l.visitor, "router")
-	l.until("provider record", func() bool {
+	testbed.Await(l, patience, "provider record", func() bool {
 		record := l.sh(l.visitor, "curl -s http://127.0.0.1:8080/routing/v1/providers/%s", root)
 		return strings.Contains(record, "/webtransport/certhash/") && strings.Contains(record, "/webrtc-direct/certhash/")
 	})

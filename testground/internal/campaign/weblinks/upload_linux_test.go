@@ -1,3 +1,5 @@
+//go:build campaign
+
 package weblinks
 
 import (
@@ -12,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
@@ -70,7 +73,7 @@ func (l lab) uploadWithCuts(open func(lab, string) *browser, size int64, names .
 	b := open(l, strings.Replace(link, ":4182", ":8000", 1))
 	before := l.lanBytes(l.visitor)
 	b.choose("#files", names...)
-	l.until("kill", func() bool { return len(killed) > 0 })
+	testbed.Await(l, patience, "kill", func() bool { return len(killed) > 0 })
 	b.see("Waiting for the receiver")
 	b.look("waiting")
 	receiver, again := l.receive(l.sender, "--web in")
@@ -208,7 +211,7 @@ func TestUploadThroughHost(t *testing.T) {
 	b := l.chromium(link)
 	b.choose("#files", "film")
 	reach := func(megabytes float64) {
-		l.until("progress", func() bool { return number(l.sh(l.home, "du -sm in | cut -f1")) > megabytes })
+		testbed.Await(l, patience, "progress", func() bool { return number(l.sh(l.home, "du -sm in | cut -f1")) > megabytes })
 	}
 	reach(5)
 	host.Kill()
@@ -246,7 +249,7 @@ func TestNginx(t *testing.T) {
 	}
 	link := l.share(l.home, via+" file")
 	l.sh(l.visitor, "aria2c -q -x8 -s8 -k1M -o parts %sf/; cmp file parts; seq 40 | xargs -P40 -I{} sh -c 'wget -qO- %[1]sf/ | cmp - file'", link)
-	l.until("report of all visitors", func() bool {
+	testbed.Await(l, patience, "report of all visitors", func() bool {
 		list := l.sh(l.home, "p2pnode --repo sender shares ls")
 		return strings.Count(list, "Wget at 10.9.0.3 has downloaded") == 40 && strings.Contains(list, "aria2 at 10.9.0.3 has downloaded")
 	})

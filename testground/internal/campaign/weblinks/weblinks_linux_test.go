@@ -1,3 +1,5 @@
+//go:build campaign
+
 package weblinks
 
 import (
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
@@ -74,7 +77,7 @@ func TestLargeFile(t *testing.T) {
 		before := l.lanBytes(l.sender)
 		for cut := range int64(11) {
 			curl := l.start(l.visitor, "curl -fsS --limit-rate %d -C - -o %s %s", *largeSize/12, name, url)
-			l.until("progress", func() bool { return l.size(name) > *largeSize*(cut+1)/14 })
+			testbed.Await(l, patience, "progress", func() bool { return l.size(name) > *largeSize*(cut+1)/14 })
 			if cut == 5 {
 				peak = max(peak, must.Get(daemon.Memory()).Peak)
 				daemon.Kill()
@@ -118,7 +121,7 @@ func (l lab) followGuide(sender string) {
 	must.Do(os.WriteFile(filepath.Join(l.dir, "Caddyfile"), []byte(regexp.MustCompile("```caddyfile\n([^`]*)").FindStringSubmatch(guide)[1]), 0o600))
 	l.start(l.host, "caddy run >caddy.log 2>&1")
 	l.sh(l.visitor, "echo cacert = .local/share/caddy/pki/authorities/local/root.crt >.curlrc")
-	l.until("proxy", func() bool { return l.status("https://10.9.0.2/") == "502" })
+	testbed.Await(l, patience, "proxy", func() bool { return l.status("https://10.9.0.2/") == "502" })
 }
 
 func TestHost(t *testing.T) {
@@ -137,7 +140,7 @@ func TestHost(t *testing.T) {
 		link = l.share(l.home, via+" file") + "f/"
 		began := time.Now()
 		curl := l.start(l.visitor, "curl -fsS -o got %s", link)
-		l.until("byte", func() bool { return l.size("got") > 0 })
+		testbed.Await(l, patience, "byte", func() bool { return l.size("got") > 0 })
 		slowest = max(slowest, time.Since(began).Seconds())
 		must.Do(curl.Wait())
 		l.sh(l.visitor, "cmp file got; rm got")
@@ -154,7 +157,7 @@ func TestHost(t *testing.T) {
 	})
 	await := func(event, status string) {
 		began := time.Now()
-		l.until("status "+status, func() bool { return l.status(link) == status })
+		testbed.Await(l, patience, "status "+status, func() bool { return l.status(link) == status })
 		l.atMost("seconds from "+event+" to status "+status, time.Since(began).Seconds(), 60)
 	}
 	host.Kill()

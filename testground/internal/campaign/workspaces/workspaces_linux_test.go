@@ -1,3 +1,5 @@
+//go:build campaign
+
 package workspaces
 
 import (
@@ -9,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -35,7 +38,7 @@ func TestScale(t *testing.T) {
 	ctx, binary, began := t.Context(), program(t), time.Now()
 	owner := start(t, binary)
 	key := must.Get(owner.CreateWorkspace(ctx, "acme", "")).RecoveryKey
-	members := []*daemon{owner}
+	members := []*member{owner}
 	for range memberCount - *onlineFlag {
 		absent := replica.NewRecoveryKey().Card() // any key will do
 		must.Get(owner.InviteCard(ctx, "acme", absent.String(), control.InviteOptions{Role: "write"}))
@@ -93,7 +96,7 @@ func TestScale(t *testing.T) {
 	}
 	t.Logf("the largest member right afterwards: %d MB", largest())
 	began = time.Now()
-	await(t, "the members to give their memory back", func() bool { return largest() <= residentMax })
+	testbed.Await(t, patience, "the members to give their memory back", func() bool { return largest() <= residentMax })
 	t.Logf("the same after %.0f s of rest: %d MB", time.Since(began).Seconds(), largest())
 }
 
@@ -122,7 +125,7 @@ func TestRelease(t *testing.T) {
 
 	must.Get(ann.RevokeInWorkspace(ctx, "acme", old.card(), "", false))
 	ann.set("acme/plan", "5")
-	await(t, "the notice of the removal", func() bool { return must.Get(old.OpenDoc(ctx, "acme", "", 0)).RemovedBy != "" })
+	testbed.Await(t, patience, "the notice of the removal", func() bool { return must.Get(old.OpenDoc(ctx, "acme", "", 0)).RemovedBy != "" })
 	if a, b := bob.get("acme/plan"), old.get("plan"); a != "2" || b != "4" {
 		t.Errorf("the removed devices read %s and %s", a, b)
 	}

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
@@ -51,15 +50,9 @@ func (s *site) cpu() float64 {
 }
 
 // cpuSeconds returns the time that a process and its ended children have used, or 0 on other systems than Linux.
-func cpuSeconds(pid int) (seconds float64) {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if fields := strings.Fields(string(text)); len(fields) > 17 {
-		for _, field := range fields[13:17] { // see proc_pid_stat(5)
-			ticks, _ := strconv.ParseFloat(field, 64)
-			seconds += ticks / 100
-		}
-	}
-	return seconds
+func cpuSeconds(pid int) float64 {
+	used, _ := process.CPUTime(pid)
+	return used.Seconds()
 }
 
 // A syncer is a program that keeps folders equal.

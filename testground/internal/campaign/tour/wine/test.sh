@@ -19,6 +19,6 @@ fi
 "$here/wine.sh" reg add 'HKCR\.css' /v 'Content Type' /d text/plain /f >/dev/null
 if [ "${1:-}" != -short ]; then
 	for_windows build -o "$scratch/p2pnode.exe" ./cmd/p2pnode
-	go test -count=1 "$(dirname "$here")" -tour.program "$scratch/p2pnode.exe" -tour.wrapper "$here/wine.sh"
+	go test -tags campaign -count=1 "$(dirname "$here")" -tour.program "$scratch/p2pnode.exe" -tour.wrapper "$here/wine.sh"
 fi
 for_windows test -timeout 30m -exec "$here/wine.sh" "${packages[@]}"
