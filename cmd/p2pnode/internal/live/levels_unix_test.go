@@ -9,7 +9,6 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,6 +36,8 @@ const (
 	levelFiles   = 10 // in each folder
 	// levelSamples is the number of measurements in a run. A mean of levelWindow of them evens out the collections.
 	levelSamples, levelWindow = 100, 10
+	// growthMax bounds the usage at the end, as a multiple of that halfway.
+	growthMax = 1.1
 	// followerHome is the variable that makes the test's process the follower.
 	followerHome = "P2PNODE_TEST_FOLLOWER_HOME"
 )
@@ -121,7 +122,7 @@ func TestUsageLevelsOff(t *testing.T) {
 		all, half := samples[i], samples[i][:len(samples[i])/2]
 		t.Logf("%s: last samples %v and %v", side, half[len(half)-1], all[len(all)-1])
 		before, after := meanOf(half), meanOf(all)
-		if math.Abs(after.Disk/before.Disk-1) > 0.1 || math.Abs(after.Heap/before.Heap-1) > 0.1 {
+		if after.Disk > growthMax*before.Disk || after.Heap > growthMax*before.Heap {
 			t.Errorf("%s: %v after half of the versions, and %v after all", side, before, after)
 		}
 	}

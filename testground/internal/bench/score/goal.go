@@ -12,6 +12,7 @@ type Goal struct {
 	direction direction
 	bound     float64
 	relative  bool
+	record    record
 }
 
 // direction is the side of the bound on which values pass.

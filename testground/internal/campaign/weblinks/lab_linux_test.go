@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 var (
@@ -145,9 +146,7 @@ func (l lab) size(name string) int64 {
 
 func (l lab) atMost(what string, got, limit float64) {
 	l.Helper()
-	if l.Logf("%s: %.3f (limit %v)", what, got, limit); got > limit {
-		l.Fail()
-	}
+	score.AtMost(limit).Check(l, what, got)
 }
 
 func number(text string) float64 { return must.Get(strconv.ParseFloat(text, 64)) }

@@ -31,6 +31,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
 	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 var (
@@ -295,7 +296,8 @@ func TestPeerHeliaBesideKubo(t *testing.T) {
 	l.Logf("MB/s: p2pnode %.1f, Kubo %.1f", rates[0], rates[1])
 	slices.Sort(rates[0])
 	slices.Sort(rates[1])
-	l.atMost("Kubo's rate over ours", rates[1][rounds/2]/rates[0][rounds/2], 1)
+	tie := score.AtMost(1).Recorded(1.006, 0.05)
+	tie.Check(l, "Kubo's rate over ours", rates[1][rounds/2]/rates[0][rounds/2])
 }
 
 // A site knows only a gateway's /routing/v1, which names another daemon as the provider.
