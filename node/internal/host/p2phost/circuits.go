@@ -2,8 +2,10 @@ package p2phost
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -14,16 +16,18 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
-// circuits is libp2p's relay transport, except that a relay which is gone delays no other. libp2p dials a peer's
-// circuits one at a time, each with five seconds to reach its relay. Here only connected relays join that queue.
+// circuits is libp2p's relay transport, except that a dead or slow relay delays no other. libp2p's client dials a peer's
+// circuits one at a time. Here each dial has a client of its own, and the first relay that answers gets the handshake.
 type circuits struct {
-	*client.Client
-	host host.Host
+	*client.Client // listens
+	host           host.Host
+	upgrader       *firstCircuit
 }
 
 // useCircuits replaces libp2p's relay transport.
@@ -36,13 +40,14 @@ func addCircuits(h host.Host, s *swarm.Swarm, upgrader transport.Upgrader) error
 	if err != nil {
 		return fmt.Errorf("create relay transport: %w", err)
 	}
-	if err := s.AddTransport(circuits{c, h}); err != nil {
+	if err := s.AddTransport(circuits{c, h, &firstCircuit{Upgrader: upgrader}}); err != nil {
 		return fmt.Errorf("add relay transport: %w", err)
 	}
 	if err := s.Listen(ma.StringCast("/p2p-circuit")); err != nil {
 		return fmt.Errorf("listen for relayed connections: %w", err)
 	}
 	c.Start()
+	protectRelays(h)
 	return nil
 }
 
@@ -63,7 +68,57 @@ func (t circuits) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID) (transpor
 	if _, err := t.host.Network().DialPeer(ctx, relay); err != nil {
 		return nil, fmt.Errorf("dial relay %s: %w", relay, err)
 	}
-	return t.Client.Dial(ctx, a, p)
+
+	dialer, err := client.New(t.host, t.upgrader) // it is never started, and so needs no Close
+	if err != nil {
+		return nil, fmt.Errorf("create relay transport: %w", err)
+	}
+	return dialer.Dial(ctx, a, p)
+}
+
+var errLaterCircuit = errors.New("another relay has answered first")
+
+// firstCircuit upgrades one circuit to a peer at a time. libp2p would close a second connection at once, and with it a
+// hole punch that the peer may have begun there.
+type firstCircuit struct {
+	transport.Upgrader
+	upgrading sync.Map // a set of peer IDs
+}
+
+// Upgrade implements transport.Upgrader.
+func (u *firstCircuit) Upgrade(ctx context.Context, t transport.Transport, circuit manet.Conn, dir network.Direction,
+	p peer.ID, scope network.ConnManagementScope) (transport.CapableConn, error) {
+	if _, busy := u.upgrading.LoadOrStore(p, nil); busy {
+		_ = circuit.Close() // nothing was sent on it
+		return nil, errLaterCircuit
+	}
+	defer u.upgrading.Delete(p)
+	return u.Upgrader.Upgrade(ctx, t, circuit, dir, p, scope)
+}
+
+// protectRelays keeps the connection manager from trimming a relay while a circuit that this host has dialled runs
+// through it. libp2p values such a relay no more than the many servers that a lookup leaves behind.
+func protectRelays(h host.Host) {
+	h.Network().Notify(&network.NotifyBundle{
+		ConnectedF: func(_ network.Network, c network.Conn) {
+			if relay := dialledRelay(c); relay != "" {
+				h.ConnManager().Protect(relay, c.ID())
+			}
+		},
+		DisconnectedF: func(_ network.Network, c network.Conn) {
+			if relay := dialledRelay(c); relay != "" {
+				h.ConnManager().Unprotect(relay, c.ID())
+			}
+		},
+	})
+}
+
+// dialledRelay returns the relay of an outbound circuit, and "" for any other connection.
+func dialledRelay(c network.Conn) peer.ID {
+	if c.Stat().Direction != network.DirOutbound {
+		return ""
+	}
+	return maddr.RelayID(c.RemoteMultiaddr())
 }
 
 // oneCircuitPerRelay has a ranker drop the further circuits through each relay. libp2p dials eight addresses of a peer
