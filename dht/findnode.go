@@ -25,18 +25,19 @@ func (d *DHT) askNearest(ctx context.Context, c *core, p peer.AddrInfo, key peer
 	return d.namedIn(c, answer), err
 }
 
-// ask sends a peer a request. A peer that answers enters the routing table if its bucket has a free slot, and one
-// that fails is removed.
-func (d *DHT) ask(ctx context.Context, c *core, p peer.AddrInfo, request *pb.Message) (answer *pb.Message, err error) {
+// ask sends a peer a request, after any provider records. A peer that answers enters the routing table if its bucket
+// has a free slot, and one that fails is removed, unless it may only have refused a record.
+func (d *DHT) ask(ctx context.Context, c *core, p peer.AddrInfo, request *pb.Message, records ...*pb.Message) (answer *pb.Message, err error) {
 	if !connected(c, p.ID) {
 		err = d.pacer.Connect(network.WithDialPeerTimeout(ctx, dialTimeout), p)
 	}
 	if err == nil {
-		answer, err = c.MessageSender().SendRequest(ctx, p.ID, request)
+		answer, err = c.MessageSender().(*messageSender).send(ctx, p.ID, request, records)
 	}
 	table := c.RoutingTable()
 	if err != nil {
-		if ctx.Err() == nil {
+		mayHaveRefused := len(records) > 0 && connected(c, p.ID)
+		if ctx.Err() == nil && !mayHaveRefused {
 			table.RemovePeer(p.ID)
 		}
 		return nil, err

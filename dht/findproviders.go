@@ -96,7 +96,9 @@ func (d *DHT) findProviders(ctx context.Context, c cid.Cid, found chan<- peer.Ad
 // it also asks further peers.
 func (d *DHT) providers(ctx context.Context, c *core, hash multihash.Multihash, found func(peer.AddrInfo)) {
 	w := d.newSearch(c, pb.NewMessage(pb.Message_GET_PROVIDERS, hash, 0))
-	w.earlier = d.headStart(ctx, c, w.request, found)
+	searching, endSearch := context.WithCancel(ctx)
+	defer endSearch()
+	w.early = d.headStart(searching, c, w.request, found)
 	if ctx.Err() != nil {
 		return
 	}
@@ -108,21 +110,24 @@ func (d *DHT) providers(ctx context.Context, c *core, hash multihash.Multihash, 
 		answers <- answer
 	}
 
-	// The walk and the search of the region both send to answers, which is closed once both have ended.
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
+	// The walk, the search of the region and the head start all send to answers, which is closed once they have ended.
+	var senders sync.WaitGroup
+	senders.Go(func() {
+		defer endSearch()
 		w.run(ctx)
-	}()
+	})
+	senders.Go(func() { d.askRegionInTime(ctx, c, w.request, heard, searching.Done(), answers) })
+	if w.early != nil {
+		senders.Go(func() { answers <- w.early.await(searching) })
+	}
 	go func() {
-		defer close(answers)
-		d.askRegionInTime(ctx, c, w.request, heard, ended, answers)
-		<-ended
+		senders.Wait()
+		close(answers)
 	}()
 
 	for answer := range answers {
-		for _, p := range pb.PBPeersToPeerInfos(answer.ProviderPeers) {
-			found(*p)
+		for _, p := range providersIn(answer) {
+			found(p)
 		}
 	}
 }

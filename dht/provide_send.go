@@ -72,7 +72,11 @@ func (d *DHT) findRecipients(ctx context.Context, c *core, items []item) (recipi
 func (d *DHT) walkAndDeliver(ctx context.Context, w *walk, record *pb.Message) (confirmed []peer.ID) {
 	var tasks sync.WaitGroup
 	var mu sync.Mutex // guards confirmed
+	w.record = record
 	w.onNeighbour = func(p peer.ID) {
+		if w.byID[p].hasRecord {
+			return
+		}
 		tasks.Go(func() {
 			if d.deliver(ctx, p, []*pb.Message{record}) > 0 {
 				mu.Lock()
@@ -83,6 +87,12 @@ func (d *DHT) walkAndDeliver(ctx context.Context, w *walk, record *pb.Message) (
 	}
 	w.run(ctx)
 	tasks.Wait()
+
+	for _, p := range w.near {
+		if p.hasRecord {
+			confirmed = append(confirmed, p.ID)
+		}
+	}
 	return confirmed
 }
 

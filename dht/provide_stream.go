@@ -1,19 +1,17 @@
 package dht
 
 import (
-	"bufio"
 	"context"
 	"slices"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-msgio/pbio"
 )
 
 // ADD_PROVIDER has no answer, and writes to a dead or partitioned peer succeed until the connection times out. But
 // a peer reads a stream's messages in order, so the answer to a later request on the same stream confirms them.
-// Records therefore avoid the messageSender, which replaces a broken stream and would hide their loss.
+// A single record goes ahead of its walk's own request where it can. Others get a request for that purpose alone.
 
 // unconfirmedMax is how many records are written before the peer must confirm them. More would queue ahead of fresh
 // CIDs, and their echoes could fill the stream's window, after which a server stops reading.
@@ -45,17 +43,7 @@ func (d *DHT) deliver(ctx context.Context, p peer.ID, records []*pb.Message) (co
 
 // writeConfirmed writes records, and waits until the peer has read them.
 func writeConfirmed(s network.Stream, records []*pb.Message) error {
-	buffer := bufio.NewWriter(s)
-	out := pbio.NewDelimitedWriter(buffer)
 	request := pb.NewMessage(pb.Message_GET_PROVIDERS, records[len(records)-1].Key, 0)
-	for _, m := range append(slices.Clip(records), request) {
-		if err := out.WriteMsg(m); err != nil {
-			return err
-		}
-	}
-	if err := buffer.Flush(); err != nil {
-		return err
-	}
-	_, err := readAnswer(s, len(records))
+	_, err := roundTrip(s, records, request)
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -80,16 +81,13 @@ func (a *messageSender) SendMessage(context.Context, peer.ID, *pb.Message) error
 	return errors.ErrUnsupported
 }
 
-// ask sends a request, and returns its truncated answer.
-func (a *messageSender) ask(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
+// ask sends a request, after any provider records on the same stream, and returns its truncated answer.
+func (a *messageSender) ask(ctx context.Context, p peer.ID, m *pb.Message, records ...*pb.Message) (*pb.Message, error) {
 	var answer *pb.Message
 	var began time.Time
 	err := a.use(ctx, p, func(s network.Stream) (err error) {
 		began = time.Now() // waiting for a turn is not the peer's latency
-		if err := write(s, m); err != nil {
-			return err
-		}
-		answer, err = readAnswer(s, 0)
+		answer, err = roundTrip(s, records, m)
 		return err
 	})
 	if errors.Is(err, proto.Error) {
@@ -104,13 +102,25 @@ func (a *messageSender) ask(ctx context.Context, p peer.ID, m *pb.Message) (*pb.
 	return answer, nil
 }
 
-// write sends a message in one Write, so that its length prefix is not a packet of its own.
-func write(s network.Stream, m *pb.Message) error {
-	size := proto.Size(m)
-	b, err := proto.MarshalOptions{}.MarshalAppend(binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen32+size), uint64(size)), m)
-	if err == nil {
-		_, err = s.Write(b)
+// roundTrip sends provider records and a request, and returns the request's answer.
+func roundTrip(s network.Stream, records []*pb.Message, request *pb.Message) (*pb.Message, error) {
+	if err := write(s, append(slices.Clip(records), request)...); err != nil {
+		return nil, err
 	}
+	return readAnswer(s, len(records))
+}
+
+// write sends messages in one Write, so that a length prefix is not a packet of its own.
+func write(s network.Stream, messages ...*pb.Message) (err error) {
+	var out []byte
+	for _, m := range messages {
+		out = binary.AppendUvarint(out, uint64(proto.Size(m)))
+		out, err = proto.MarshalOptions{}.MarshalAppend(out, m)
+		if err != nil {
+			return err
+		}
+	}
+	_, err = s.Write(out)
 	return err
 }
 

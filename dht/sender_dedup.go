@@ -12,10 +12,16 @@ import (
 
 // SendRequest implements pb.MessageSender. Callers may share an answer, and must not change it.
 func (a *messageSender) SendRequest(ctx context.Context, p peer.ID, m *pb.Message) (*pb.Message, error) {
-	if m.GetType() == pb.Message_FIND_NODE && peer.ID(m.GetKey()) == p && a.host.connected(p) {
+	return a.send(ctx, p, m, nil)
+}
+
+// send is SendRequest with provider records ahead of the request, whose answer confirms them.
+func (a *messageSender) send(ctx context.Context, p peer.ID, m *pb.Message, records []*pb.Message) (*pb.Message, error) {
+	isCheck := m.GetType() == pb.Message_FIND_NODE && peer.ID(m.GetKey()) == p
+	if isCheck && len(records) == 0 && a.host.connected(p) {
 		return a.check(ctx, p, m)
 	}
-	return a.ask(ctx, p, m)
+	return a.ask(ctx, p, m, records...)
 }
 
 // check asks a peer for its own neighbours. Concurrent callers share one request.

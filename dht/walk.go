@@ -53,7 +53,8 @@ type walk struct {
 	anchorCount int                     // anchors that must answer too: see DHT.anchors
 	private     bool                    // the key is a user's: see walk_cover.go
 	avoid       func(keyspace.Key) bool // if not nil, reports the peers that must not be asked
-	earlier     map[peer.ID]*pb.Message // answers to the request that the caller has already
+	early       *earlyRequest           // if not nil, a peer that has the request already
+	record      *pb.Message             // if not nil, a provider record that goes ahead of the request to likely neighbours
 
 	// Each of these may be nil. They are called by the goroutine of run, and must not block.
 	onAnswer    func(peer.ID, *pb.Message)
@@ -75,6 +76,7 @@ type candidate struct {
 	asked         time.Time
 	hasNewAddrs   bool            // it was named with new addresses since it was asked
 	pointedTheWay bool            // it has answered for a cover key
+	hasRecord     bool            // its answer has confirmed walk.record
 	isNeighbour   bool            // see walk.onNeighbour
 	namedBy       *candidate      // nil if this node knew it
 	misses        int             // its referrals that stalled or failed
@@ -95,9 +97,10 @@ const (
 
 // reply is the outcome of one request. The answer is nil if that failed.
 type reply struct {
-	from    *candidate
-	request *pb.Message
-	answer  *pb.Message
+	from      *candidate
+	request   *pb.Message
+	answer    *pb.Message
+	hasRecord bool // see candidate
 }
 
 // walkTo returns the peers nearest to key for a refresh, as far as they are known when the walk ends.
@@ -200,16 +203,37 @@ func (p *candidate) askable() bool {
 func (w *walk) begin(to *candidate) func(context.Context) reply {
 	info := to.AddrInfo
 	request := w.requestFor(to)
+	withRecord := w.record != nil && request == w.request && w.isLikelyNeighbour(to)
 	to.step = stepAsked
 	to.asked = time.Now()
 	to.hasNewAddrs = false
+
 	return func(ctx context.Context) reply {
-		if answer := w.earlier[info.ID]; answer != nil {
-			return reply{to, w.request, answer}
+		if w.early != nil && w.early.to == info.ID {
+			if answer := w.early.await(ctx); answer != nil {
+				return reply{from: to, request: w.request, answer: answer}
+			}
 		}
+
+		if withRecord {
+			answer, err := w.dht.ask(ctx, w.core, info, request, w.record)
+			// A server that refuses the record resets the stream, and may still point the way.
+			if err == nil || !connected(w.core, info.ID) {
+				return reply{from: to, request: request, answer: answer, hasRecord: err == nil}
+			}
+		}
+
 		answer, _ := w.dht.ask(ctx, w.core, info, request) // other peers take its place
-		return reply{to, request, answer}
+		return reply{from: to, request: request, answer: answer}
 	}
+}
+
+// isLikelyNeighbour reports whether a candidate that is about to be asked will probably stay among the nearest.
+func (w *walk) isLikelyNeighbour(p *candidate) bool {
+	if slices.Contains(w.anchors, p) {
+		return false
+	}
+	return w.hasNeighbour || p.distance <= w.dht.holderRadius(w.core)
 }
 
 // noteNeighbours reports the peers that are still in front after their own answers. A distant peer is not, since it has
@@ -314,6 +338,7 @@ func (w *walk) take(r reply) {
 			p.namedBy.misses--
 		}
 		p.step = stepAnswered
+		p.hasRecord = r.hasRecord
 		p.claimedWeight = 1
 		if remote := w.dht.remoteAddr(p.ID); remote != nil {
 			p.subnet = addrbook.SubnetOf(remote)

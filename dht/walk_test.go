@@ -12,6 +12,8 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // servers opens hosts that each name all the others, and counts their requests of one type.
@@ -85,6 +87,49 @@ func TestHeadStart(t *testing.T) {
 			if got := requests.Load(); found != 1 || got != search.want {
 				t.Errorf("search to its end %t: %d providers by %d requests, want 1 by %d", search.all, found, got, search.want)
 			}
+		}
+	})
+}
+
+func TestWalkConfirmsAProviderRecord(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		servers, confirmations, stop := l.servers(12, pb.Message_GET_PROVIDERS)
+		defer stop()
+		n := l.start(nil, dht.Options{Bootstrap: servers[:1]})
+		time.Sleep(5 * time.Second)
+
+		must.Succeed(t, n.Provide(t.Context(), cidOf(t, "one record")))
+		testbed.Await(t, deadline, "provide", func() bool { return n.Stats().ProvidesDone > 0 })
+		if got := confirmations.Load(); got != 0 {
+			t.Errorf("got %d requests besides the walk's, want none", got)
+		}
+	})
+}
+
+// A peer that is slower than its earlier answers suggest still ends the search, and gets no second request.
+func TestLateHeadStartCounts(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		server := l.host(nil)
+		defer server.Close()
+		info := []peer.AddrInfo{{ID: server.ID(), Addrs: server.Addrs()}}
+		var requests atomic.Int64
+		answerAll(server, func(m *pb.Message) *pb.Message {
+			if m.GetType() == pb.Message_GET_PROVIDERS {
+				requests.Add(1)
+				time.Sleep(500 * time.Millisecond)
+			}
+			return &pb.Message{CloserPeers: pb.RawPeerInfosToPBPeers(info), ProviderPeers: pb.RawPeerInfosToPBPeers(info)}
+		})
+		n := l.start(nil, dht.Options{Bootstrap: info})
+		time.Sleep(5 * time.Second)
+
+		found := 0
+		for _, err := range n.FindProviders(t.Context(), cidOf(t, "late")) {
+			must.Succeed(t, err)
+			found++
+		}
+		if got := requests.Load(); found != 1 || got != 1 {
+			t.Errorf("got %d providers by %d requests, want 1 by 1", found, got)
 		}
 	})
 }
