@@ -30,7 +30,7 @@ type Member struct {
 // Create creates a document with a local name, which may be "". This replica's author is a
 // manager, and members have their roles from the first commit.
 func (r *Replica) Create(ctx context.Context, name string, members ...Member) (*Doc, error) {
-	if err := r.alive(); err != nil {
+	if err := r.set.Alive(); err != nil {
 		return nil, err
 	}
 	for _, m := range members {
@@ -71,10 +71,10 @@ func (r *Replica) ensure(ctx context.Context, id commit.ID, name string, h store
 
 // ensureOnce is one attempt of ensure, which repeats it while the error is errPurging.
 func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h store.History) (d *Doc, created bool, err error) {
-	if err := r.docsLock.Take(ctx); err != nil { // held across I/O, so that two documents cannot take one name
+	if err := r.set.ListLock.Take(ctx); err != nil { // held across I/O, so that two documents cannot take one name
 		return nil, false, err
 	}
-	defer r.docsLock.Unlock()
+	defer r.set.ListLock.Unlock()
 	on := r.shelf(h.Private)
 	if d, err := r.findOrCheckVacancy(id, name, on); d != nil || err != nil {
 		return d, false, err
@@ -93,7 +93,7 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 	d = r.add(id, name, on)
 	r.mu.Unlock()
 	d.version.noteChange()
-	r.changes.notify()
+	r.set.NoteChanged()
 	return d, true, nil
 }
 
@@ -101,7 +101,7 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 func (r *Replica) findOrCheckVacancy(id commit.ID, name string, on shelf) (*Doc, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := r.alive(); err != nil {
+	if err := r.set.Alive(); err != nil {
 		return nil, err
 	}
 	if d := r.docs[id]; d != nil {
@@ -171,7 +171,7 @@ func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill fu
 		err = errors.Join(err, r.forget(ctx, d))
 	default:
 		r.forgetIfEmpty(ctx, d)
-		if !d.forgotten() {
+		if !d.stored.Forgotten() {
 			err = fmt.Errorf("%w; the local copy may be incomplete: try again", err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
@@ -49,7 +50,7 @@ func (d *privateDoc) sendRequest(ctx context.Context, signer ed25519.PrivateKey,
 
 	// The peer does not know this device or the document. Ask again with proof of the membership.
 	st.Release()
-	if req.Amendments, err = query(ctx, d.Doc, func(s *state) []block.Block { return s.core.Amendments() }); err != nil {
+	if req.Amendments, err = stored.Query(ctx, &d.stored, func(s *stored.State) []block.Block { return s.Core.Amendments() }); err != nil {
 		return nil, 0, err
 	}
 	if len(req.Amendments) == 0 {
@@ -70,7 +71,7 @@ func (d *privateDoc) sendRequest(ctx context.Context, signer ed25519.PrivateKey,
 
 // mayAsk checks that commits may be named to a peer.
 func (d *privateDoc) mayAsk(ctx context.Context, p peer.ID) error {
-	if w := d.Workspace(); w != nil && w.index.checkRemoved() != nil { // one refusal stands for all documents
+	if w := d.Workspace(); w != nil && w.index.stored.CheckRemoved() != nil { // one refusal stands for all documents
 		return errRemoved
 	}
 	if _, err := d.mesh.ReadCircle(ctx); err != nil || d.mesh.IsMember(p) {
@@ -97,9 +98,9 @@ func (d *privateDoc) recordRemoval(ctx context.Context, st *stream.Stream, from 
 	var amendment commit.ID
 	var by commit.Author
 	var unseen []block.Block
-	err = d.use(ctx, func(s *state) error {
+	err = d.stored.Use(ctx, func(s *stored.State) error {
 		unseen = unseenOf(s, proof)
-		if role, err := s.core.RoleWith(self, unseen); err != nil || role != commit.None || len(unseen) == 0 {
+		if role, err := s.Core.RoleWith(self, unseen); err != nil || role != commit.None || len(unseen) == 0 {
 			return &StatusError{from, wire.Unknown}
 		}
 		last, id, err := commit.Decode(unseen[len(unseen)-1])
@@ -120,15 +121,15 @@ func (d *privateDoc) recordRemoval(ctx context.Context, st *stream.Stream, from 
 		if w := d.indexed(); w != nil {
 			w.space.announce(d.id)
 		}
-		d.replica.changes.notify()
+		d.replica.set.NoteChanged()
 	}
 	return errRemoved
 }
 
 // unseenOf returns the first unseenMax amendments that the document lacks.
-func unseenOf(s *state, amendments []block.Block) (list []block.Block) {
+func unseenOf(s *stored.State, amendments []block.Block) (list []block.Block) {
 	for _, b := range amendments {
-		if id, _ := commit.IDOf(b.Cid()); !s.core.HasAmendment(id) && len(list) < unseenMax {
+		if id, _ := commit.IDOf(b.Cid()); !s.Core.HasAmendment(id) && len(list) < unseenMax {
 			list = append(list, b)
 		}
 	}
@@ -180,7 +181,7 @@ func (x *privateShelf) answer(ctx context.Context, st *stream.Stream, from peer.
 	defer st.ReplyBusyIfLate()()
 
 	// A peer that redeems a ticket is no member yet, so redeemCard does its own checks.
-	err := d.guardPeer(ctx, from, func(ctx context.Context) error {
+	err := d.stored.GuardPeer(ctx, from, func(ctx context.Context) error {
 		if req.Kind == wire.Redeem {
 			return d.redeemCard(ctx, st, from, req.Secret, req.Card)
 		}
@@ -188,7 +189,7 @@ func (x *privateShelf) answer(ctx context.Context, st *stream.Stream, from peer.
 			return nil
 		}
 		member = d.Doc
-		r.counts.Served.Add(1)
+		r.set.Counts.Served.Add(1)
 		switch req.Kind {
 		case wire.Survey:
 			return d.answerSurvey(ctx, st, req.Ranges)
@@ -241,11 +242,11 @@ func (d *privateDoc) admit(ctx context.Context, st *stream.Stream, from peer.ID,
 	// removal.
 	var role commit.Role
 	var removal []block.Block
-	err = d.use(ctx, func(s *state) (err error) {
+	err = d.stored.Use(ctx, func(s *stored.State) (err error) {
 		circle = d.mesh.Circle()
-		role, err = s.core.RoleWith(client, unseenOf(s, req.Amendments))
+		role, err = s.Core.RoleWith(client, unseenOf(s, req.Amendments))
 		if role == commit.None && len(req.Amendments) > 0 {
-			removal = s.core.RemovalProof(client)
+			removal = s.Core.RemovalProof(client)
 		}
 		return err
 	})

@@ -12,20 +12,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
-// A replica records which attachments its documents list. Storing and fetching their blocks is up to the node.
-
 // Attachments returns the sorted roots of the attachments that the document's history lists: those of its values,
 // and of earlier values until they are compacted away. It needs no key, and does not load the document.
 func (d *Doc) Attachments(ctx context.Context) ([]cid.Cid, error) {
-	if err := d.takeTurn(ctx); err != nil {
-		return nil, fmt.Errorf("list attachments of %s: %w", d.id, err)
-	}
-	defer d.turn.Unlock()
-	roots, err := d.replica.store.Attachments(ctx, d.id)
-	if err != nil {
-		return nil, fmt.Errorf("list attachments of %s: %w", d.id, err)
-	}
-	return roots, nil
+	return d.stored.Attachments(ctx)
 }
 
 // StoredAttachments returns [Doc.Attachments] for each document with attachments in a replica's store. It writes
@@ -49,7 +39,7 @@ type AttachmentChange struct {
 // OnAttachments registers f to be called after each such write is on disk, and before it is acknowledged. The calls for
 // one document come in order. f must not call the replica. It replaces an earlier function; nil removes that.
 func (r *Replica) OnAttachments(f func(AttachmentChange)) {
-	if r.alive() != nil {
+	if r.set.Alive() != nil {
 		return
 	}
 	r.watchAttachments(f)
@@ -67,7 +57,7 @@ func (r *Replica) watchAttachments(f func(AttachmentChange)) {
 
 // Lookup returns a document that the replica has, or [ErrUnknown]. Unlike Open it neither adds nor loads one.
 func (r *Replica) Lookup(id commit.ID) (*Doc, error) {
-	if err := r.alive(); err != nil {
+	if err := r.set.Alive(); err != nil {
 		return nil, err
 	}
 	if d := r.byID(id); d != nil {

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
@@ -22,7 +22,7 @@ import (
 type candidate struct {
 	base    *crdt.Base // nil if the history is complete
 	core    *crdt.Doc
-	blocks  *blockCache
+	blocks  *stored.BlockCache
 	applied []block.Block
 	signed  []crdt.Head // all signatures that came with the commits
 	size    int         // bytes received from a peer
@@ -31,11 +31,11 @@ type candidate struct {
 // newCandidate starts from a peer's base. It returns nil if the base's horizon is here already, as
 // the commits after it then apply to the document itself.
 func (d *Doc) newCandidate(ctx context.Context, from peer.ID, base crdt.Base) (*candidate, error) {
-	has, err := d.Has(ctx, base.At)
+	has, err := d.stored.Has(ctx, base.At)
 	if err != nil || has {
 		return nil, err
 	}
-	b := &candidate{base: &base, blocks: newBlockCache(d.replica.store)}
+	b := &candidate{base: &base, blocks: stored.NewBlockCache(d.replica.store)}
 	if b.core, err = crdt.Begin(d.id, base, d.replica.author, b.blocks); err != nil {
 		d.replica.o.OnFault(from, fault.DocInvalid)
 	}
@@ -77,61 +77,12 @@ func (d *Doc) absorb(ctx context.Context, from peer.ID, b *candidate) (applied i
 		return 0, err
 	}
 
-	if err := d.takeTurn(ctx); err != nil {
+	turn, err := d.stored.TakeTurn(ctx)
+	if err != nil {
 		return 0, err
 	}
-	defer d.turn.Unlock()
-	return d.version.absorbInTurn(ctx, from, b, h)
-}
-
-// replace swaps the log that ends at old for the history h, and reloads the document. The caller holds the turn.
-func (d *Doc) replace(ctx context.Context, old store.Tip, h store.History, how relation) (err error) {
-	r := d.replica
-	// A newer base drops the local commits, so first save any work that it may lack, and record which commits go.
-	if how == newer {
-		err = d.rescueFromBase(ctx, h.Base)
-	}
-	if how == newer && err == nil {
-		err = d.recordReplaced(ctx, old)
-	}
-	if err == nil {
-		err = r.store.Replace(ctx, d.id, old, h)
-	}
-	if err != nil {
-		return fmt.Errorf("restart %s from its base: %w", d.id, err)
-	}
-
-	if how == newer {
-		r.log.Info("document history replaced by a compacted base", "doc", d.id, "horizon", h.Base.At, "before", old.Len(), "now", len(h.Blocks))
-	} else {
-		r.log.Warn("a commit has cancelled the document's horizon, and its history was fetched again", "doc", d.id, "before", old.Len(), "now", len(h.Blocks))
-	}
-
-	// The state in memory belongs to the old log.
-	d.fail(nil, crdt.ErrBeforeHorizon)
-	if _, err := d.load(ctx); err != nil { // the log is replaced all the same, and the next call loads it
-		r.log.Warn("load document", "doc", d.id, "err", err)
-	}
-
-	d.mu.Lock()
-	d.notify([]Delta{{}}) // a delta without a path: anything may have changed
-	d.mu.Unlock()
-	d.sweepSoon()
-	return nil
-}
-
-// recordReplaced records the commits of the log that ends at t as dropped, before a newer base replaces them.
-func (d *Doc) recordReplaced(ctx context.Context, t store.Tip) error {
-	var ids []commit.ID
-	err := d.replica.store.Read(ctx, d.id, t.First, t.End, func(b block.Block) error {
-		id, _ := commit.IDOf(b.Cid())
-		ids = append(ids, id)
-		return nil
-	})
-	if err != nil && !errors.Is(err, ErrDamaged) { // the base may still replace a damaged log
-		return err
-	}
-	return d.replica.dropped.Add(ctx, d.id, ids)
+	defer turn.End()
+	return d.version.absorbInTurn(ctx, turn, from, b, h)
 }
 
 // saveCheckpoints stores the signatures that came with a large candidate.
@@ -139,10 +90,11 @@ func (d *Doc) saveCheckpoints(ctx context.Context, b *candidate) error {
 	if packer.SizeOf(wire.Section{Blocks: b.applied}) < packer.SplitSize {
 		return nil
 	}
-	if err := d.takeTurn(ctx); err != nil { // the turn keeps out Forget
+	turn, err := d.stored.TakeTurn(ctx) // the turn keeps out Forget
+	if err != nil {
 		return err
 	}
-	defer d.turn.Unlock()
+	defer turn.End()
 	return d.replica.store.PutCheckpoints(ctx, d.id, slices.DeleteFunc(slices.Clone(b.signed), func(h crdt.Head) bool {
 		author, ok := b.core.AuthorOf(h.ID)
 		return !ok || !commit.Verify(author, d.id, h.ID, h.Signature)
@@ -151,16 +103,11 @@ func (d *Doc) saveCheckpoints(ctx context.Context, b *candidate) error {
 
 // apply adds commits to a candidate. The error is the first rejection that has another cause than a horizon.
 func (b *candidate) apply(blocks []block.Block, heads []crdt.Head) error {
-	b.blocks.keep(blocks...)
+	b.blocks.Keep(blocks...)
 	report, err := b.core.Apply(blocks, heads)
-	if rejected := invalid(report); err == nil && len(rejected) > 0 {
+	if rejected := stored.Invalid(report); err == nil && len(rejected) > 0 {
 		err = rejected[0].Err
 	}
 	b.applied, b.signed = append(b.applied, report.Applied...), append(b.signed, heads...)
 	return err
-}
-
-// lacks reports whether one of the heads is not applied.
-func lacks(core *crdt.Doc, heads []crdt.Head) bool {
-	return slices.ContainsFunc(heads, func(h crdt.Head) bool { return !core.Has(h.ID) })
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -34,7 +35,7 @@ func (x source) pullWhole(ctx context.Context, take func(wire.Section) (more boo
 	defer st.Release()
 	bundle := wire.NewBundleReader(st)
 	defer bundle.Close()
-	defer func() { x.doc.replica.counts.Bytes.Add(st.BytesRead) }()
+	defer func() { x.doc.replica.set.Counts.Bytes.Add(st.BytesRead) }()
 	for more := true; more; {
 		section, err := bundle.Next()
 		if errors.Is(err, io.EOF) {
@@ -52,7 +53,7 @@ func (x source) pullWhole(ctx context.Context, take func(wire.Section) (more boo
 
 // refetch absorbs a member's whole history, and returns the number of new commits.
 func (x source) refetch(ctx context.Context) (int, error) {
-	b := &candidate{blocks: newBlockCache(x.doc.replica.store)}
+	b := &candidate{blocks: stored.NewBlockCache(x.doc.replica.store)}
 	b.core = crdt.New(x.doc.id, x.doc.replica.author, b.blocks)
 	err := x.pullWhole(ctx, func(s wire.Section) (_ bool, err error) {
 		if s.Base != nil {
@@ -80,10 +81,10 @@ func (b *candidate) isProven() bool {
 	return b.core.Len() > 0 && (b.base == nil || b.core.Proven())
 }
 
-func (d *privateDoc) absorbInTurn(ctx context.Context, from peer.ID, b *candidate, h store.History) (applied int, err error) {
+func (d *privateDoc) absorbInTurn(ctx context.Context, turn stored.Turn, from peer.ID, b *candidate, h store.History) (applied int, err error) {
 	var how relation
-	look := func(s *state) error { how = b.relationToPrivate(s.core); return nil }
-	if err := d.useInTurn(ctx, look); err != nil {
+	look := func(s *stored.State) error { how = b.relationToPrivate(s.Core); return nil }
+	if err := turn.Use(ctx, look); err != nil {
 		return 0, err
 	}
 
@@ -93,7 +94,7 @@ func (d *privateDoc) absorbInTurn(ctx context.Context, from peer.ID, b *candidat
 	case diverged:
 		return 0, errDiverged
 	case overlapping:
-		report, err := d.integrate(ctx, from, h.Blocks, h.Heads)
+		report, err := turn.Integrate(ctx, from, h.Blocks, h.Heads)
 		if applied = len(report.Applied); err != nil {
 			return applied, err
 		}
@@ -104,14 +105,16 @@ func (d *privateDoc) absorbInTurn(ctx context.Context, from peer.ID, b *candidat
 	// log.
 	var tip store.Tip
 	stranded := false
-	err = d.useInTurn(ctx, func(s *state) error {
-		tip, stranded = s.tip, lacks(s.core, h.Heads) && startsIn(s.core, b.core)
+	err = turn.Use(ctx, func(s *stored.State) error {
+		tip, stranded = s.Tip, stored.Lacks(s.Core, h.Heads) && startsIn(s.Core, b.core)
 		return nil
 	})
 	if err != nil {
 		return applied, err
 	}
+	replacement := stored.Compacted
 	if how == overlapping {
+		replacement = stored.Completed
 		if !stranded {
 			return applied, nil
 		}
@@ -125,12 +128,12 @@ func (d *privateDoc) absorbInTurn(ctx context.Context, from peer.ID, b *candidat
 	if h.Base != nil {
 		size += uint64(len(h.Base.Bytes))
 	}
-	if err := d.charge(from, size); err != nil {
+	if err := d.stored.Charge(from, size); err != nil {
 		return applied, err
 	}
-	err = d.replace(context.WithoutCancel(ctx), tip, h, how) // a cancellation must not leave it half done
+	err = turn.Replace(context.WithoutCancel(ctx), tip, h, replacement) // a cancellation must not leave it half done
 	if err != nil {
-		d.fail(nil, err) // so that the next load calls repairLog
+		turn.Unload(err) // so that the next load calls repairLog
 	}
 	return len(h.Blocks), err
 }
@@ -142,7 +145,7 @@ func (d *privateDoc) withLocal(ctx context.Context, b *candidate, tip store.Tip)
 	if err == nil {
 		err = b.apply(blocks, tip.Heads)
 	}
-	if err == nil && lacks(b.core, tip.Heads) {
+	if err == nil && stored.Lacks(b.core, tip.Heads) {
 		err = errDiverged
 	}
 	if err != nil {
@@ -177,17 +180,6 @@ func (b *candidate) relationToPrivate(local *crdt.Doc) relation {
 	return older
 }
 
-// disputes is never true: a removal holds, so a removed manager's base proves nothing.
-func (d *privateDoc) disputes(*crdt.Doc, *crdt.Base) bool { return false }
-
 func (d *privateDoc) strands(core *crdt.Doc, heads []crdt.Head) bool {
-	return core.Compacted() && lacks(core, heads)
-}
-
-// repairLog rebuilds the index of commits, which an interrupted Replace may have left pointing at another log.
-func (d *privateDoc) repairLog(ctx context.Context, t store.Tip) error {
-	if t.BaseParts == 0 {
-		return nil
-	}
-	return d.replica.store.Reindex(ctx, d.id, t)
+	return core.Compacted() && stored.Lacks(core, heads)
 }

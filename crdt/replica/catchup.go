@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -85,10 +86,10 @@ func (c *catchUp) fetchRoots(ctx context.Context, roots ...*privateDoc) error {
 // addMembers notes the members of a root, and returns the new ones.
 func (c *catchUp) addMembers(ctx context.Context, root *privateDoc) (added []catchup.Member) {
 	var members, leaving roster.List
-	_ = root.use(ctx, func(s *state) error { // the change that follows gets the same error
-		members = roster.Of(s.core)
+	_ = root.stored.Use(ctx, func(s *stored.State) error { // the change that follows gets the same error
+		members = roster.Of(s.Core)
 		if c.leaving != nil {
-			leaving = c.leaving(s.core)
+			leaving = c.leaving(s.Core)
 		}
 		return nil
 	})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // horizonMin is how many commits must follow a horizon before the next one is named. Each horizon costs two commits,
@@ -57,7 +57,7 @@ func (d *Doc) CompactNow(ctx context.Context) (Compaction, error) {
 // compactAndSweep cuts the history at the horizon, and waits until the dropped entries are deleted from disk. The
 // deletion runs in the background, so it outlasts ctx. now skips the wait of a private document: see CompactNow.
 func (d *Doc) compactAndSweep(ctx context.Context, now bool) (c Compaction, err error) {
-	if err := d.alive(); err != nil {
+	if err := d.stored.Alive(); err != nil {
 		return c, fmt.Errorf("compact %s: %w", d.id, err)
 	}
 	c, err = d.version.compact(ctx, now)
@@ -65,7 +65,7 @@ func (d *Doc) compactAndSweep(ctx context.Context, now bool) (c Compaction, err 
 		return c, fmt.Errorf("compact %s: %w", d.id, err)
 	}
 	swept := make(chan error, 1)
-	if !d.spawn(func() { swept <- d.sweep() }) {
+	if !d.stored.Spawn(func() { swept <- d.stored.Sweep() }) {
 		return c, fmt.Errorf("compact %s: %w", d.id, ErrClosed)
 	}
 	select {
@@ -82,87 +82,6 @@ func (d *Doc) compactAndSweep(ctx context.Context, now bool) (c Compaction, err 
 // errSweeping means that a compaction or Forget has taken effect, but has not finished deleting the old data.
 var errSweeping = errors.New("the change took effect, and the old data is still being deleted")
 
-// cut makes the log on disk begin after a base, as the document in memory already does. The caller
-// holds the turn.
-func (d *Doc) cut(ctx context.Context, s *state, base *crdt.Base) error {
-	t, err := d.replica.store.Cut(ctx, d.id, s.tip, base, func(id commit.ID) bool {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		return s.core.Has(id)
-	})
-	if err != nil {
-		return err
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	s.tip, s.saved = t, snapshotInfo{}
-	d.noteState(s)
-	return nil
-}
-
-// spawn runs f in a goroutine that Close and Forget wait for. Once either was called it does nothing, and reports
-// false.
-func (d *Doc) spawn(f func()) bool {
-	d.replica.mu.Lock()
-	if d.forgotten() {
-		d.replica.mu.Unlock()
-		return false
-	}
-	d.running.Add(1)
-	d.replica.mu.Unlock()
-	if !d.replica.spawn(func() { defer d.running.Done(); f() }) {
-		d.running.Done()
-		return false
-	}
-	return true
-}
-
-// sweepSoon starts sweep in the background.
-func (d *Doc) sweepSoon() {
-	d.spawn(func() {
-		if err := d.sweep(); err != nil && !errors.Is(err, ErrClosed) && !errors.Is(err, ErrUnknown) {
-			d.replica.log.Warn("delete compacted history", "doc", d.id, "err", err)
-		}
-	})
-}
-
-// sweep removes the entries before a cut from disk. It stops early if the replica is closed or the
-// document forgotten.
-func (d *Doc) sweep() error {
-	ctx := context.Background() // each batch is short, and d.alive stops the sweep between them
-	for {
-		n, cut, err := d.replica.store.PendingCut(ctx, d.id)
-		if err != nil || !cut {
-			return err
-		}
-		t, err := d.replica.store.Tip(ctx, d.id)
-		if err != nil {
-			return err
-		}
-		if err := d.replica.store.Sweep(ctx, d.id, n, t, d.alive); err != nil {
-			return err
-		}
-		if r, ok := d.replica.o.Store.(store.Reclaimer); ok {
-			if err := store.Reclaim(ctx, r, d.id); err != nil {
-				return err
-			}
-		}
-		if done, err := d.finishCut(ctx, t.First); done || err != nil {
-			return err
-		}
-	}
-}
-
-// finishCut records that the log is swept up to entry first, unless it was cut again.
-func (d *Doc) finishCut(ctx context.Context, first uint64) (done bool, err error) {
-	d.turn.Lock()
-	defer d.turn.Unlock()
-	if d.forgotten() {
-		return false, ErrUnknown
-	}
-	return d.replica.store.FinishCut(ctx, d.id, first)
-}
-
 // resumeCuts restarts the sweeps that the last run left unfinished.
 func (r *Replica) resumeCuts(ctx context.Context) error {
 	ids, err := r.store.Unswept(ctx)
@@ -171,60 +90,60 @@ func (r *Replica) resumeCuts(ctx context.Context) error {
 		if d == nil {
 			continue // it is being forgotten
 		}
-		d.sweepSoon()
+		d.stored.SweepSoon()
 	}
 	return err
 }
 
 // retire erases the content of deleted items, and names a horizon.
-func (c *change) retire() error {
-	core := c.state.core
-	if core.Role(commit.AuthorOf(c.key)) >= commit.Manage {
+func retire(c *stored.Change) error {
+	core := c.State.Core
+	if core.Role(commit.AuthorOf(c.Key)) >= commit.Manage {
 		err := core.EraseDeleted()
 		if errors.Is(err, crdt.ErrEpoch) {
-			err = errors.Join(c.prepareEdit(), core.EraseDeleted())
+			err = errors.Join(c.PrepareEdit(), core.EraseDeleted())
 		}
 		if err == nil {
-			_, err = c.sealAll()
+			_, err = c.SealAll()
 		}
 		if err != nil {
 			return err
 		}
 	}
-	blocks, _, err := core.Retire(c.key, c.now)
-	c.add(blocks...)
+	blocks, _, err := core.Retire(c.Key, c.Now)
+	c.Add(blocks...)
 	if err != nil {
 		return err
 	}
-	return c.leaveTrails()
+	return leaveTrails(c)
 }
 
 // leaveTrails keeps cursors valid beyond the pending horizon and the one in effect. The manager that names a horizon
 // does that, unless it runs release 0.3.0, so the other writers check before they agree and before they compact.
-func (c *change) leaveTrails() error {
-	current, _ := c.state.core.Horizon()
-	if err := c.leaveTrail(current); err != nil {
+func leaveTrails(c *stored.Change) error {
+	current, _ := c.State.Core.Horizon()
+	if err := leaveTrail(c, current); err != nil {
 		return err
 	}
-	pending, _, _ := c.state.core.Pending()
-	return c.leaveTrail(pending)
+	pending, _, _ := c.State.Core.Pending()
+	return leaveTrail(c, pending)
 }
 
-func (c *change) leaveTrail(horizon commit.ID) error {
-	core := c.state.core
-	if core.Locked() > 0 || core.Role(commit.AuthorOf(c.key)) < commit.Write {
+func leaveTrail(c *stored.Change, horizon commit.ID) error {
+	core := c.State.Core
+	if core.Locked() > 0 || core.Role(commit.AuthorOf(c.Key)) < commit.Write {
 		return nil
 	}
 	needed, err := core.NeedsTrail(horizon)
 	if err != nil || !needed {
 		return err
 	}
-	if err := c.prepareEdit(); err != nil {
+	if err := c.PrepareEdit(); err != nil {
 		return err
 	}
 	if err := core.LeaveTrail(horizon); err != nil {
 		return err
 	}
-	_, err = c.sealAll()
+	_, err = c.SealAll()
 	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
@@ -44,7 +45,7 @@ func (r *Replica) autoCompact(ctx context.Context) {
 	r.online.WhileOnline(ctx, func(ctx context.Context) {
 		for backoff.Sleep(ctx, namePeriod/2+rand.N(namePeriod)) {
 			c.dropDue(ctx)
-			for _, d := range r.private.only(r.resident.list()) {
+			for _, d := range r.private.loaded() {
 				c.nameIfLong(ctx, d)
 			}
 		}
@@ -66,10 +67,10 @@ func (c *compactor) dropDue(ctx context.Context) {
 			continue
 		}
 		c.attempt(ctx, c.drops, d, func() error {
-			if _, err := d.compactAfter(ctx, (*change).vote, false); err != nil {
+			if _, err := d.compactAfter(ctx, vote, false); err != nil {
 				return err
 			}
-			return d.sweep()
+			return d.stored.Sweep()
 		})
 		c.nameIfLong(ctx, d) // before further documents displace it from memory
 	}
@@ -93,7 +94,7 @@ func (c *compactor) attempt(ctx context.Context, recent attempts, d *privateDoc,
 		return
 	}
 	err := step()
-	if ctx.Err() != nil || d.forgotten() {
+	if ctx.Err() != nil || d.stored.Forgotten() {
 		return
 	}
 	recent[d.id] = wallClock().Add(c.replica.o.HorizonWait / attemptsMax)
@@ -114,9 +115,9 @@ func (a attempts) prune() {
 func wallClock() time.Time { return time.Now().Round(0) }
 
 // needsHorizon reports whether the history is long, no horizon is under way, and this device may name one. mu is held.
-func (d *privateDoc) needsHorizon(s *state) bool {
-	core := s.core
-	isLong := core.Recent() >= longCount || (core.Recent() >= horizonMin && s.tip.Size >= longSize)
+func (d *privateDoc) needsHorizon(s *stored.State) bool {
+	core := s.Core
+	isLong := core.Recent() >= longCount || (core.Recent() >= horizonMin && s.Tip.Size >= longSize)
 	if !isLong || core.Locked() > 0 || !rules.Manages(core.Role(d.replica.author)) {
 		return false
 	}
@@ -130,22 +131,22 @@ func (d *privateDoc) needsHorizon(s *state) bool {
 // A document that has not changed since the start may be an old backup. A commit on it would fork this device's history,
 // and might need what the others have dropped, so it must sync first.
 func (d *privateDoc) nameHorizon(ctx context.Context) error {
-	unchanged, err := query(ctx, d.Doc, func(s *state) bool { return s.tip.End == d.horizon.firstEnd })
+	unchanged, err := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return s.Tip.End == d.horizon.firstEnd })
 	if err == nil && unchanged {
 		err = d.Sync(ctx)
 	}
 	if err == nil {
-		err = d.checkRemoved()
+		err = d.stored.CheckRemoved()
 	}
 	if err != nil {
 		return err
 	}
 
-	_, err = d.writeAndPickHorizon(ctx, func(c *change) error {
-		if !d.needsHorizon(c.state) || d.horizon.gauge.read(c.state) == Full {
+	_, err = d.writeAndPickHorizon(ctx, func(c *stored.Change) error {
+		if !d.needsHorizon(c.State) || d.horizon.gauge.read(c.State) == Full {
 			return nil
 		}
-		return c.voteAndName()
+		return voteAndName(c)
 	}, false)
 	return err
 }

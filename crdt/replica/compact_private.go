@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
@@ -39,11 +40,11 @@ func (r *Replica) isDue(h store.Horizon) bool {
 
 // compact votes, drops the history that is due, and names the next horizon.
 func (d *privateDoc) compact(ctx context.Context, now bool) (Compaction, error) {
-	return d.compactAfter(ctx, (*change).voteAndName, now)
+	return d.compactAfter(ctx, voteAndName, now)
 }
 
 // compactAfter writes op, and drops the history that is due.
-func (d *privateDoc) compactAfter(ctx context.Context, op operation, now bool) (c Compaction, err error) {
+func (d *privateDoc) compactAfter(ctx context.Context, op stored.Operation, now bool) (c Compaction, err error) {
 	next, err := d.writeAndPickHorizon(ctx, op, now)
 	if err != nil {
 		return c, err
@@ -60,7 +61,7 @@ func (d *privateDoc) compactAfter(ctx context.Context, op operation, now bool) (
 			c.Forgotten, err = d.dropWithMembersBase(ctx)
 		}
 		if err == nil {
-			next, err = d.writeAndPickHorizon(context.WithoutCancel(ctx), flush, false)
+			next, err = d.writeAndPickHorizon(context.WithoutCancel(ctx), stored.Flush, false)
 		}
 		if err != nil {
 			return c, err
@@ -71,13 +72,13 @@ func (d *privateDoc) compactAfter(ctx context.Context, op operation, now bool) (
 	if next.At != (commit.ID{}) {
 		c.Due = next.Seen.Add(d.replica.o.HorizonWait)
 	}
-	err = d.use(context.WithoutCancel(ctx), func(s *state) (err error) {
-		if origin, err := s.core.Origin(); err == nil {
+	err = d.stored.Use(context.WithoutCancel(ctx), func(s *stored.State) (err error) {
+		if origin, err := s.Core.Origin(); err == nil {
 			c.Horizon = origin.At
 		}
-		c.Pending, c.Awaited, _ = s.core.Pending()
+		c.Pending, c.Awaited, _ = s.Core.Pending()
 		if c.Forgotten == 0 {
-			c.Reason, err = d.explainWait(s.core, c, keyless)
+			c.Reason, err = d.explainWait(s.Core, c, keyless)
 		}
 		return err
 	})
@@ -105,40 +106,41 @@ func (d *privateDoc) explainWait(core *crdt.Doc, c Compaction, keyless bool) (st
 }
 
 // vote votes for the pending horizon, if its digest is right.
-func (c *change) vote() error {
-	if core := c.state.core; core.Locked() > 0 || core.Role(commit.AuthorOf(c.key)) < commit.Write {
+func vote(c *stored.Change) error {
+	if core := c.State.Core; core.Locked() > 0 || core.Role(commit.AuthorOf(c.Key)) < commit.Write {
 		return nil
 	}
-	if err := c.leaveTrails(); err != nil {
+	if err := leaveTrails(c); err != nil {
 		return err
 	}
-	return cmp.Or(c.mergeHeads(), c.repeat(c.state.core.Agree))
+	return cmp.Or(c.MergeHeads(), c.Repeat(c.State.Core.Agree))
 }
 
 // voteAndName also names a horizon, if none is pending and this author may.
-func (c *change) voteAndName() error {
-	core := c.state.core
-	if err := c.vote(); err != nil {
+func voteAndName(c *stored.Change) error {
+	core := c.State.Core
+	if err := vote(c); err != nil {
 		return err
 	}
 	if _, _, pending := core.Pending(); pending || core.Recent() < horizonMin {
 		return nil
 	}
-	err := c.retire()
+	err := retire(c)
 	if errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrLocked) {
 		return nil // see explainWait
 	}
-	return cmp.Or(err, c.supply())
+	return cmp.Or(err, c.Supply())
 }
 
 // writeAndPickHorizon writes op, and returns the horizon to compact at next, or zero. Unless newest is set, it picks
 // the one that has waited longest, so that frequent horizons do not put compaction off for ever.
-func (d *privateDoc) writeAndPickHorizon(ctx context.Context, op operation, newest bool) (next store.Horizon, err error) {
-	if err := d.takeTurn(ctx); err != nil {
+func (d *privateDoc) writeAndPickHorizon(ctx context.Context, op stored.Operation, newest bool) (next store.Horizon, err error) {
+	turn, err := d.stored.TakeTurn(ctx)
+	if err != nil {
 		return next, err
 	}
-	defer d.turn.Unlock()
-	if _, err := d.writeInTurn(ctx, op); err != nil {
+	defer turn.End()
+	if _, err := turn.Write(ctx, op); err != nil {
 		return next, err
 	}
 	ctx = context.WithoutCancel(ctx)
@@ -146,10 +148,10 @@ func (d *privateDoc) writeAndPickHorizon(ctx context.Context, op operation, newe
 	if err != nil {
 		return next, err
 	}
-	err = d.useInTurn(ctx, func(s *state) error {
-		if at, _ := s.core.Horizon(); hasHistory(s.core, saved.At) && (!newest || at == saved.At) {
+	err = turn.Use(ctx, func(s *stored.State) error {
+		if at, _ := s.Core.Horizon(); hasHistory(s.Core, saved.At) && (!newest || at == saved.At) {
 			next = saved
-		} else if hasHistory(s.core, at) {
+		} else if hasHistory(s.Core, at) {
 			next = store.Horizon{At: at, Seen: time.Now()}
 		}
 		d.horizon.next = next
@@ -171,15 +173,15 @@ func hasHistory(core *crdt.Doc, at commit.ID) bool {
 // dropHistory compacts at a base, and returns the number of commits dropped.
 func (d *privateDoc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base, error)) (forgotten int, err error) {
 	var refused error
-	err = d.write(ctx, func(c *change) error {
-		core := c.state.core
+	err = d.stored.Write(ctx, func(c *stored.Change) error {
+		core := c.State.Core
 		var base crdt.Base
 		base, refused = baseOf(core)
 		if refused != nil {
 			return nil // the pending edits of others must still be written
 		}
 
-		if err := c.leaveTrail(base.At); err != nil {
+		if err := leaveTrail(c, base.At); err != nil {
 			return err
 		}
 		gone, err := core.CompactTo(base)
@@ -190,7 +192,7 @@ func (d *privateDoc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (cr
 		if err == nil {
 			base, err = core.Origin()
 		}
-		c.base, c.dropped = &base, gone
+		c.Base, c.Dropped = &base, gone
 		forgotten = len(gone)
 		return err
 	})
@@ -234,9 +236,9 @@ func (d *privateDoc) fetchBase(ctx context.Context, from peer.ID) (base *crdt.Ba
 
 // maintainHorizonSoon schedules maintainHorizon if this node owes a vote, a horizon has newly taken effect, or a
 // keeper's compaction is due. It also tells automatic compaction of a long history. mu is held.
-func (d *privateDoc) maintainHorizonSoon(s *state) {
-	w, core := &d.horizon, s.core
-	w.firstEnd = cmp.Or(w.firstEnd, s.tip.End)
+func (d *privateDoc) maintainHorizonSoon(s *stored.State) {
+	w, core := &d.horizon, s.Core
+	w.firstEnd = cmp.Or(w.firstEnd, s.Tip.End)
 	d.wantsHorizon.Store(d.replica.o.AutoCompact && d.needsHorizon(s))
 
 	at, _ := core.Horizon()
@@ -245,13 +247,13 @@ func (d *privateDoc) maintainHorizonSoon(s *state) {
 	unseen := !waits && hasHistory(core, at)
 	due := waits && d.replica.isDue(w.next) && time.Since(w.asked) >= baseRetryTime && d.IsKeeper()
 	hasWork := unseen || due || slices.Contains(awaited, d.replica.author)
-	if !hasWork || w.scheduledAt == s.tip.End {
+	if !hasWork || w.scheduledAt == s.Tip.End {
 		return
 	}
 	if !d.replica.background(func(ctx context.Context) { d.maintainHorizon(ctx, due || unseen) }) {
 		return
 	}
-	w.scheduledAt = s.tip.End
+	w.scheduledAt = s.Tip.End
 	if due {
 		w.asked = time.Now()
 	}
@@ -260,11 +262,11 @@ func (d *privateDoc) maintainHorizonSoon(s *state) {
 // maintainHorizon votes for the pending horizon, and starts the wait of one that has taken effect. A keeper also
 // compacts, as it has no user to ask for that.
 func (d *privateDoc) maintainHorizon(ctx context.Context, mayCompact bool) {
-	next, err := d.writeAndPickHorizon(ctx, (*change).vote, false)
+	next, err := d.writeAndPickHorizon(ctx, vote, false)
 	if err == nil && mayCompact && d.replica.isDue(next) && d.IsKeeper() {
 		_, err = d.Compact(ctx)
 	}
-	if err != nil && ctx.Err() == nil && !d.forgotten() {
+	if err != nil && ctx.Err() == nil && !d.stored.Forgotten() {
 		d.replica.log.Info("advance horizon of document", "doc", d.id, "err", err)
 	}
 }

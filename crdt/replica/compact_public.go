@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // In version 1 only a founder names a horizon, and each writer agrees by its next commit. The horizon then excludes every
@@ -19,16 +20,16 @@ import (
 // compact never waits, so CompactNow does the same.
 func (d *publicDoc) compact(ctx context.Context, _ bool) (c Compaction, err error) {
 	var forgotten int
-	err = d.write(ctx, func(c *change) (err error) { forgotten, err = c.compact(); return err })
+	err = d.stored.Write(ctx, func(c *stored.Change) (err error) { forgotten, err = cutAtHorizon(c); return err })
 	if err == nil {
-		err = d.use(context.WithoutCancel(ctx), func(s *state) (err error) {
+		err = d.stored.Use(context.WithoutCancel(ctx), func(s *stored.State) (err error) {
 			c = Compaction{Forgotten: forgotten}
-			if origin, err := s.core.Origin(); err == nil {
+			if origin, err := s.Core.Origin(); err == nil {
 				c.Horizon = origin.At
 			}
-			c.Pending, c.Awaited, _ = s.core.Pending()
+			c.Pending, c.Awaited, _ = s.Core.Pending()
 			if forgotten == 0 {
-				c.Reason, err = d.explainCompaction(s.core)
+				c.Reason, err = d.explainCompaction(s.Core)
 			}
 			return err
 		})
@@ -49,7 +50,7 @@ func (d *publicDoc) explainCompaction(core *crdt.Doc) (reason string, err error)
 		return "every writer has seen the horizon, and one of them must now edit or compact the document once more", nil
 	case len(founders) == 0:
 		return "", fmt.Errorf("%w: only a manager since the first commit can name a horizon, and none is left; "+
-			"Doc.Fork makes a copy without the history: %s", crdt.ErrRole, d.forkCommand(nil))
+			"Doc.Fork makes a copy without the history: %s", crdt.ErrRole, d.stored.ForkCommand(nil))
 	case core.Recent() < horizonMin:
 		return fmt.Sprintf("the history is too short: a horizon needs %d new commits, and there are %d", horizonMin, core.Recent()), nil
 	case slices.Contains(founders, me):
@@ -57,18 +58,18 @@ func (d *publicDoc) explainCompaction(core *crdt.Doc) (reason string, err error)
 	}
 	reason = fmt.Sprintf("only a manager since the first commit can name a horizon: %s must compact the document first", founders[0])
 	if core.Role(me) == commit.Manage {
-		return "", fmt.Errorf("%w: %s; or Doc.Fork makes a copy without the history: %s", crdt.ErrRole, reason, d.forkCommand(nil))
+		return "", fmt.Errorf("%w: %s; or Doc.Fork makes a copy without the history: %s", crdt.ErrRole, reason, d.stored.ForkCommand(nil))
 	}
 	return reason, nil
 }
 
-// compact advances the horizon, drops the history before it from memory, and returns the number of
+// cutAtHorizon advances the horizon, drops the history before it from memory, and returns the number of
 // commits dropped.
-func (c *change) compact() (forgotten int, err error) {
-	if err := c.advanceHorizon(); err != nil {
+func cutAtHorizon(c *stored.Change) (forgotten int, err error) {
+	if err := advanceHorizon(c); err != nil {
 		return 0, err
 	}
-	core := c.state.core
+	core := c.State.Core
 	before, _ := core.Origin() // zero if it was never compacted
 	gone, err := core.Compact()
 	if err != nil || !core.Compacted() {
@@ -78,51 +79,51 @@ func (c *change) compact() (forgotten int, err error) {
 	if err != nil || base.At == before.At {
 		return 0, err
 	}
-	c.base, c.dropped = &base, gone
+	c.Base, c.Dropped = &base, gone
 	return len(gone), nil
 }
 
 // advanceHorizon agrees to the pending horizon and names the next, as far as this author may.
-func (c *change) advanceHorizon() error {
-	core := c.state.core
-	if core.Role(commit.AuthorOf(c.key)) >= commit.Write {
-		if err := c.mergeHeads(); err != nil {
+func advanceHorizon(c *stored.Change) error {
+	core := c.State.Core
+	if core.Role(commit.AuthorOf(c.Key)) >= commit.Write {
+		if err := c.MergeHeads(); err != nil {
 			return err
 		}
 	}
-	if err := c.leaveTrails(); err != nil {
+	if err := leaveTrails(c); err != nil {
 		return err
 	}
-	b, _, err := core.Agree(c.key, c.now)
+	b, _, err := core.Agree(c.Key, c.Now)
 	if err != nil {
 		return err
 	}
 	if b.Size() > 0 {
-		c.add(b)
+		c.Add(b)
 	}
 	if _, _, pending := core.Pending(); pending || core.Recent() < horizonMin {
 		return nil
 	}
-	err = c.retire()
+	err = retire(c)
 	if errors.Is(err, crdt.ErrRole) {
 		return nil // only founders name horizons: see explainCompaction
 	}
 	return err
 }
 
-func (d *publicDoc) absorbInTurn(ctx context.Context, from peer.ID, b *candidate, h store.History) (applied int, err error) {
+func (d *publicDoc) absorbInTurn(ctx context.Context, turn stored.Turn, from peer.ID, b *candidate, h store.History) (applied int, err error) {
 	var how relation
 	var tip store.Tip
-	look := func(s *state) error { how, tip = b.relationTo(s.core), s.tip; return nil }
-	if err := d.useInTurn(ctx, look); err != nil {
+	look := func(s *stored.State) error { how, tip = b.relationTo(s.Core), s.Tip; return nil }
+	if err := turn.Use(ctx, look); err != nil {
 		return 0, err
 	}
 	switch how {
 	case overlapping:
-		report, err := d.integrate(ctx, from, h.Blocks, h.Heads)
+		report, err := turn.Integrate(ctx, from, h.Blocks, h.Heads)
 		return len(report.Applied), err
 	case newer:
-		return len(h.Blocks), d.replace(context.WithoutCancel(ctx), tip, h, how) // a cancellation must not leave it half done
+		return len(h.Blocks), turn.Replace(context.WithoutCancel(ctx), tip, h, stored.Compacted) // a cancellation must not leave it half done
 	}
 	return 0, nil
 }
@@ -140,12 +141,5 @@ func (b *candidate) relationTo(local *crdt.Doc) relation {
 	return older
 }
 
-func (d *publicDoc) disputes(core *crdt.Doc, base *crdt.Base) bool {
-	return core.Len() > 0 && core.Role(base.Author) < commit.Manage
-}
-
 // strands is never true: a head that needs compacted history is excluded.
 func (d *publicDoc) strands(*crdt.Doc, []crdt.Head) bool { return false }
-
-// repairLog does nothing: in version 1, adopting a base never restores commits that the log once held.
-func (d *publicDoc) repairLog(context.Context, store.Tip) error { return nil }

@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // SizeWarning says that a document's content approaches [crdt.BaseSizeMax]. It is "" while there is room.
@@ -35,16 +36,16 @@ type CompactionStatus struct {
 
 // CompactionStatus returns that status, and changes nothing. The error is [crdt.ErrVersion] unless the document is private.
 func (d *Doc) CompactionStatus(ctx context.Context) (status CompactionStatus, err error) {
-	err = d.use(ctx, func(s *state) error {
+	err = d.stored.Use(ctx, func(s *stored.State) error {
 		p, ok := d.asPrivate()
 		if !ok {
 			return fmt.Errorf("read compaction of %s: %w", d.id, crdt.ErrVersion)
 		}
 		status = CompactionStatus{SizeWarning: p.horizon.gauge.read(s)}
-		_, status.Awaited, _ = s.core.Pending()
+		_, status.Awaited, _ = s.Core.Pending()
 
 		next, err := d.replica.store.Horizon(ctx, d.id)
-		if hasHistory(s.core, next.At) {
+		if hasHistory(s.Core, next.At) {
 			status.Due = next.Seen.Add(d.replica.o.HorizonWait)
 		}
 		return err
@@ -69,14 +70,14 @@ type gauge struct {
 	rests time.Time // until then
 }
 
-func (g *gauge) read(s *state) SizeWarning {
-	if s.tip.BaseSize()+growthMax*s.tip.Size < nearlyFullSize {
+func (g *gauge) read(s *stored.State) SizeWarning {
+	if s.Tip.BaseSize()+growthMax*s.Tip.Size < nearlyFullSize {
 		return ""
 	}
 
-	isClose := s.tip.First == g.at.First && s.tip.Size < g.at.Size+driftMax
-	if began := time.Now(); !isClose || (s.tip.End != g.at.End && !began.Before(g.rests)) {
-		g.size, g.at = s.core.ContentSize(), s.tip
+	isClose := s.Tip.First == g.at.First && s.Tip.Size < g.at.Size+driftMax
+	if began := time.Now(); !isClose || (s.Tip.End != g.at.End && !began.Before(g.rests)) {
+		g.size, g.at = s.Core.ContentSize(), s.Tip
 		g.rests = time.Now().Add(gaugeRest * time.Since(began))
 	}
 

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -30,7 +31,7 @@ import (
 // [Doc.WaitKept] waits for a keeper and the attachments.
 func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
-	err := d.whileOpen(ctx, func(ctx context.Context) (err error) {
+	err := d.stored.WhileOpen(ctx, func(ctx context.Context) (err error) {
 		p, ok := d.asPrivate()
 		if !ok {
 			return fmt.Errorf("only a private document confirms delivery: %w", crdt.ErrVersion)
@@ -55,17 +56,17 @@ func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 // checkVoided fails if the commits or their ancestors include a void edit of this device. Members store such a commit,
 // but none shows its edits. Once a compaction has dropped it, its rescue stands for it.
 func (d *privateDoc) checkVoided(ctx context.Context, heads []commit.ID) error {
-	role, err := d.Role(ctx, d.replica.author)
+	role, err := d.stored.Role(ctx, d.replica.author)
 	if err != nil || role >= commit.Write { // the role makes a device's earlier edits valid again
 		return err
 	}
-	rescued, err := d.Recoverable(ctx)
+	rescued, err := d.stored.Recoverable(ctx)
 	if err != nil {
 		return err
 	}
-	return d.use(ctx, func(s *state) error {
-		lost := slices.DeleteFunc(slices.Clone(rescued), s.stores)
-		id, void, err := s.core.VoidEdit(heads...)
+	return d.stored.Use(ctx, func(s *stored.State) error {
+		lost := slices.DeleteFunc(slices.Clone(rescued), s.Stores)
+		id, void, err := s.Core.VoidEdit(heads...)
 		if void {
 			lost = append(lost, []commit.ID{id})
 		}
@@ -73,7 +74,7 @@ func (d *privateDoc) checkVoided(ctx context.Context, heads []commit.ID) error {
 			return err
 		}
 		return fmt.Errorf("%w: some edits are void, since this device has lost its role; recover them: %s",
-			crdt.ErrRole, d.forkCommand(lost[len(lost)-1]))
+			crdt.ErrRole, d.stored.ForkCommand(lost[len(lost)-1]))
 	})
 }
 
@@ -85,7 +86,7 @@ func (d *privateDoc) deliver(ctx context.Context, heads []commit.ID) error {
 		online, flipped := r.online.State()
 		awaitsKeeper := r.keeperClient.Adding(d.id)
 		circle, err := d.mesh.ReadCircle(ctx)
-		err = errors.Join(err, d.checkRemoved(), ctx.Err())
+		err = errors.Join(err, d.stored.CheckRemoved(), ctx.Err())
 		switch {
 		case err != nil:
 			return err
@@ -113,7 +114,7 @@ func (d *privateDoc) deliver(ctx context.Context, heads []commit.ID) error {
 		case <-again:
 		case <-flipped:
 			n = 0
-		case <-d.gone:
+		case <-d.stored.Gone():
 			return ErrUnknown
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", err, ctx.Err())
@@ -150,7 +151,7 @@ func (d *privateDoc) deliverTo(ctx context.Context, to peer.ID, heads []commit.I
 			return err
 		}
 	}
-	role, err := d.Role(ctx, d.replica.author)
+	role, err := d.stored.Role(ctx, d.replica.author)
 	if err != nil || role < commit.Write {
 		return err
 	}
@@ -170,7 +171,7 @@ func (d *privateDoc) deliverTo(ctx context.Context, to peer.ID, heads []commit.I
 // for no edits, is ignored.
 func (d *Doc) WaitKept(ctx context.Context, heads ...commit.ID) error {
 	heads = slices.DeleteFunc(slices.Clone(heads), func(id commit.ID) bool { return id == commit.ID{} })
-	err := d.whileOpen(ctx, func(ctx context.Context) error {
+	err := d.stored.WhileOpen(ctx, func(ctx context.Context) error {
 		if err := d.keepEntry(ctx); err != nil {
 			return err
 		}
@@ -197,14 +198,14 @@ func (d *Doc) WaitKept(ctx context.Context, heads ...commit.ID) error {
 
 // headsToKeep checks the commits that the caller has named, or else returns the current heads.
 func (d *Doc) headsToKeep(ctx context.Context, named []commit.ID) ([]commit.ID, error) {
-	has, err := d.Has(ctx, named...)
+	has, err := d.stored.Has(ctx, named...)
 	switch {
 	case err != nil:
 		return nil, err
 	case !has:
 		return nil, fmt.Errorf("a commit is not on this node: %w", crdt.ErrMissing)
 	case len(named) == 0:
-		return d.Heads(ctx)
+		return d.stored.Heads(ctx)
 	}
 	return named, nil
 }
@@ -232,10 +233,10 @@ var ErrUnreachable = stream.ErrUnreachable
 //
 // Documents sync without it: call it before a decision that needs the latest state, or before going offline.
 func (d *Doc) Sync(ctx context.Context) error {
-	if err := d.alive(); err != nil {
+	if err := d.stored.Alive(); err != nil {
 		return err
 	}
-	return d.replica.admitCall(ctx, func(ctx context.Context) error {
+	return d.replica.set.AdmitCall(ctx, func(ctx context.Context) error {
 		if err := d.sync(ctx); err != nil {
 			return fmt.Errorf("sync %s: %w", d.id, err)
 		}
@@ -248,7 +249,7 @@ func (d *Doc) sync(ctx context.Context) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case d.editor.Inside():
+	case d.stored.InUpdate():
 		return ErrInUpdate
 	case !ok:
 		return crdt.ErrVersion
@@ -293,7 +294,7 @@ func (d *privateDoc) syncWith(ctx context.Context, p peer.ID) error {
 	if err := retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, p); return err }); err != nil {
 		return err
 	}
-	heads, err := d.Heads(ctx)
+	heads, err := d.stored.Heads(ctx)
 	if err != nil {
 		return err
 	}
@@ -341,10 +342,11 @@ func (d *privateDoc) answerPush(ctx context.Context, st *stream.Stream, from pee
 
 // stores reports whether these commits are on disk. It waits for a write in progress.
 func (d *privateDoc) stores(ctx context.Context, ids []commit.ID) (all bool) {
-	if d.takeTurn(ctx) != nil {
+	turn, err := d.stored.TakeTurn(ctx)
+	if err != nil {
 		return false
 	}
-	defer d.turn.Unlock()
-	err := d.useInTurn(ctx, func(s *state) error { all = s.stores(ids); return nil })
+	defer turn.End()
+	err = turn.Use(ctx, func(s *stored.State) error { all = s.Stores(ids); return nil })
 	return err == nil && all
 }

@@ -6,11 +6,12 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // AmendmentBlocks returns the document's amendments.
 func (d *Doc) AmendmentBlocks(ctx context.Context) []block.Block {
-	list, _ := query(ctx, d, func(s *state) []block.Block { return s.core.Amendments() })
+	list, _ := stored.Query(ctx, &d.stored, func(s *stored.State) []block.Block { return s.Core.Amendments() })
 	return list
 }
 

@@ -2,11 +2,13 @@ package replica
 
 import (
 	"context"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // Pull pulls from a peer.
@@ -17,7 +19,7 @@ func (d *Doc) Pull(ctx context.Context, from peer.ID) error {
 
 // Receive takes what a peer has sent.
 func (d *Doc) Receive(ctx context.Context, blocks []block.Block, heads ...crdt.Head) error {
-	_, err := d.receive(ctx, "", blocks, heads)
+	_, err := d.stored.Receive(ctx, "", blocks, heads)
 	return err
 }
 
@@ -26,10 +28,8 @@ const ServesPeerMax = servesPeerMax
 
 // Break makes the state in memory one at which everything panics, as memory that fails would.
 func (d *Doc) Break() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.state != nil {
-		d.state.core = new(crdt.Doc)
+	if slices.Contains(d.replica.set.Loaded(), &d.stored) {
+		_ = d.stored.Use(context.Background(), func(s *stored.State) error { s.Core = new(crdt.Doc); return nil })
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/dropped"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -69,13 +70,20 @@ func (d *Doc) hasDocs(ctx context.Context) bool {
 }
 
 func (r *Replica) forget(ctx context.Context, d *Doc) error {
-	if err := d.retract(ctx); err != nil {
+	turn, err := d.stored.TakeTurn(ctx)
+	if err != nil {
 		return err
 	}
-	d.running.Wait()
+	err = turn.Forget(ctx, d.unregister)
+	turn.End()
+	if err != nil {
+		return err
+	}
+
+	d.stored.AwaitTasks()
 	d.forgetPeers(ctx)
 	swept := make(chan error, 1)
-	if !r.spawn(func() { swept <- r.purge(d.id) }) {
+	if !r.set.Spawn(func() { swept <- r.purge(d.id) }) {
 		return fmt.Errorf("%w: %w", errSweeping, ErrClosed)
 	}
 	select {
@@ -91,67 +99,40 @@ func (r *Replica) forget(ctx context.Context, d *Doc) error {
 
 // forgetIfEmpty forgets a document that a failed call has added, unless a commit has arrived.
 func (r *Replica) forgetIfEmpty(ctx context.Context, d *Doc) {
-	if notify.Closed(d.begun) {
+	if notify.Closed(d.stored.Begun()) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gracePeriod)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stored.GracePeriod)
 	defer cancel()
-	if err := r.forget(ctx, d); err != nil && !d.forgotten() && r.alive() == nil {
+	if err := r.forget(ctx, d); err != nil && !d.stored.Forgotten() && r.set.Alive() == nil {
 		r.log.Warn("remove document that received no commits", "doc", d.id, "err", err)
 	}
 }
 
-// retract unregisters the document and fails its pending edits.
-func (d *Doc) retract(ctx context.Context) error {
-	if err := d.takeTurn(ctx); err != nil {
-		return err
-	}
-	defer d.turn.Unlock()
-	if err := d.unregister(ctx); err != nil {
-		return err
-	}
-	d.fail(nil, ErrUnknown)
-	return nil
-}
-
-// unregister marks the document as forgotten on disk, and then removes it from the replica's maps. The caller holds the
-// turn.
-func (d *Doc) unregister(ctx context.Context) error {
-	r := d.replica
-	r.docsLock.Lock()
-	defer r.docsLock.Unlock()
-	ctx = context.WithoutCancel(ctx) // a cancelled write would have an unknown outcome
-	if err := r.store.Forget(ctx, d.id); err != nil {
-		return err
-	}
-	close(d.gone)
+// unregister removes a document that was just forgotten from the replica's maps.
+func (d *Doc) unregister() {
 	d.version.unshelve()
+
+	r := d.replica
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	delete(r.docs, d.id)
 	if d.name != "" {
 		delete(r.names, d.name)
 	}
 	r.purging[d.id] = struct{}{}
-	r.mu.Unlock()
-	r.changes.notify()
-	return nil
-}
-
-// forgotten reports whether Forget has removed the document.
-func (d *Doc) forgotten() bool {
-	return notify.Closed(d.gone)
 }
 
 // purge deletes the data of a forgotten document. It stops early if the replica is closed.
 func (r *Replica) purge(id commit.ID) error {
-	if err := r.dropped.Delete(context.Background(), id); err != nil { // before Purge, which removes the marker that makes a restart try again
+	if err := r.set.Dropped.Delete(context.Background(), id); err != nil { // before Purge, which removes the marker that makes a restart try again
 		return err
 	}
 	var eraser store.Eraser
 	if e, ok := r.o.Store.(store.Eraser); ok {
 		eraser = dropped.Eraser{Eraser: e, Doc: id}
 	}
-	if err := r.store.Purge(context.Background(), id, eraser, r.alive); err != nil {
+	if err := r.store.Purge(context.Background(), id, eraser, r.set.Alive); err != nil {
 		return err
 	}
 	r.mu.Lock()
@@ -167,7 +148,7 @@ func (r *Replica) resumePurges(ctx context.Context) error {
 		r.purging[id] = struct{}{}
 	}
 	for _, id := range ids {
-		r.spawn(func() {
+		r.set.Spawn(func() {
 			if err := r.purge(id); err != nil && !errors.Is(err, ErrClosed) {
 				r.log.Warn("remove forgotten document", "doc", id, "err", err)
 			}

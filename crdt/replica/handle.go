@@ -15,18 +15,19 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // handle is a document as the packages keeper, linked and recoverylist see it. Each of them declares and documents the
 // methods that it needs. On Doc itself these methods would be public API.
 type handle struct{ *Doc }
 
-func (h handle) Gone() <-chan struct{}                 { return h.gone }
-func (h handle) CheckRemoved() error                   { return h.checkRemoved() }
+func (h handle) Gone() <-chan struct{}                 { return h.stored.Gone() }
+func (h handle) CheckRemoved() error                   { return h.stored.CheckRemoved() }
 func (h handle) CheckMember(ctx context.Context) error { return h.checkMember(ctx) }
 func (h handle) Forget(ctx context.Context) error      { return h.replica.forget(ctx, h.Doc) }
 
-func (h handle) Copy(ctx context.Context) (*crdt.Doc, error) { return h.openCopy(ctx) }
+func (h handle) Copy(ctx context.Context) (*crdt.Doc, error) { return h.stored.OpenCopy(ctx) }
 
 func (h handle) Introduce(ctx context.Context, who peer.AddrInfo) error {
 	p, ok := h.asPrivate()
@@ -61,7 +62,7 @@ func (h handle) Expel(ctx context.Context, device commit.Author) error {
 func (h handle) RecoveryKey(ctx context.Context) (key commit.Author, ok bool) {
 	var members roster.List
 	if b, err := h.replica.store.Block(ctx, h.id); err != nil {
-		members, _ = h.Devices(ctx) // a damaged document is not listed
+		members, _ = h.stored.Devices(ctx) // a damaged document is not listed
 	} else if _, a := roster.AmendmentOf(b); a != nil {
 		for _, g := range a.Grants {
 			members = append(members, crdt.Device{Grant: g})
@@ -77,7 +78,7 @@ func (h handle) InWorkspace(ctx context.Context) bool { return h.findWorkspace(c
 
 // Stored reports whether all the commits are stored durably.
 func (h handle) Stored(ctx context.Context, ids []commit.ID) (bool, error) {
-	return query(ctx, h.Doc, func(s *state) bool { return s.stores(ids) })
+	return stored.Query(ctx, &h.stored, func(s *stored.State) bool { return s.Stores(ids) })
 }
 
 // view is the replica as one of those packages sees it. D is that package's interface for a document.

@@ -14,67 +14,15 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 )
-
-// Operations that replay old commits work on a copy of the document, opened from disk, so that edits can go on
-// meanwhile.
-
-// openCopy loads a separate copy of the document from disk, which the caller owns.
-func (d *Doc) openCopy(ctx context.Context) (*crdt.Doc, error) {
-	if err := d.takeTurn(ctx); err != nil { // else a snapshot could be replaced while it is read
-		return nil, fmt.Errorf("read document %s: %w", d.id, err)
-	}
-	defer d.turn.Unlock()
-	s, err := d.compute(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return s.core, nil
-}
-
-// withCopy calls f with a copy of the document.
-func (d *Doc) withCopy(ctx context.Context, f func(*crdt.Doc) error) error {
-	core, err := d.openCopy(ctx)
-	if err != nil {
-		return err
-	}
-	return d.guardCopy(func() error { return f(core) })
-}
-
-// guardCopy calls f, which uses a copy of the document. A panic becomes an error, and leaves the document itself
-// unchanged.
-func (d *Doc) guardCopy(f func() error) error {
-	c, err := callback.Recover(f)
-	if c != nil {
-		return d.health.recordCopyPanic(c)
-	}
-	if err != nil && d.replica.alive() != nil {
-		return ErrClosed // the store is closed too, which explains err
-	}
-	return err
-}
 
 // At returns a private, read-only copy of the document at a version: see [crdt.Doc.At]. It
 // replays the version's commits. It also accepts the versions from Recoverable.
 func (d *Doc) At(ctx context.Context, heads ...commit.ID) (*crdt.Doc, error) {
-	var past *crdt.Doc
-	err := d.withCopy(ctx, func(core *crdt.Doc) (err error) { past, err = d.readVersion(ctx, core, heads); return err })
-	return past, err
-}
-
-// readVersion returns a version from a copy of the document or, if that lacks it, from a rescue.
-func (d *Doc) readVersion(ctx context.Context, core *crdt.Doc, heads []commit.ID) (*crdt.Doc, error) {
-	past, err := core.At(heads...)
-	if !errors.Is(err, crdt.ErrMissing) {
-		return past, err
-	}
-	if saved, err := d.rescued(ctx, heads); saved != nil || err != nil {
-		return saved, err
-	}
-	return nil, err
+	return d.stored.At(ctx, heads...)
 }
 
 // History yields the commits after a version, or all commits, with their changes: see
@@ -82,7 +30,7 @@ func (d *Doc) readVersion(ctx context.Context, core *crdt.Doc, heads []commit.ID
 func (d *Doc) History(ctx context.Context, since ...commit.ID) iter.Seq2[crdt.Entry, error] {
 	since = slices.Clone(since)
 	return func(yield func(crdt.Entry, error) bool) {
-		core, err := d.openCopy(ctx)
+		core, err := d.stored.OpenCopy(ctx)
 		if err != nil {
 			yield(crdt.Entry{}, err)
 			return
@@ -92,7 +40,7 @@ func (d *Doc) History(ctx context.Context, since ...commit.ID) iter.Seq2[crdt.En
 		for {
 			var e crdt.Entry
 			more := true
-			err := d.guardCopy(func() (err error) { e, err, more = next(); return errors.Join(err, ctx.Err()) })
+			err := d.stored.GuardCopy(func() (err error) { e, err, more = next(); return errors.Join(err, ctx.Err()) })
 			if !more || !yield(e, err) || err != nil {
 				return
 			}
@@ -102,23 +50,23 @@ func (d *Doc) History(ctx context.Context, since ...commit.ID) iter.Seq2[crdt.En
 
 // Diff returns the changes since a version: see [crdt.Doc.Diff].
 func (d *Doc) Diff(ctx context.Context, since ...commit.ID) ([]crdt.Delta, error) {
-	if d.editor.Inside() {
+	if d.stored.InUpdate() {
 		return nil, fmt.Errorf("read document %s: %w", d.id, ErrInUpdate)
 	}
 	// Diffing recent commits costs less than opening a copy, so it is done under the lock.
 	var deltas []crdt.Delta
 	near := false
-	err := d.use(ctx, func(s *state) (err error) {
-		near = s.core.Near(since...)
+	err := d.stored.Use(ctx, func(s *stored.State) (err error) {
+		near = s.Core.Near(since...)
 		if near {
-			deltas, err = s.core.Diff(since...)
+			deltas, err = s.Core.Diff(since...)
 		}
 		return err
 	})
 	if near || err != nil {
 		return deltas, err
 	}
-	err = d.withCopy(ctx, func(core *crdt.Doc) (err error) { deltas, err = core.Diff(since...); return err })
+	err = d.stored.WithCopy(ctx, func(core *crdt.Doc) (err error) { deltas, err = core.Diff(since...); return err })
 	return deltas, err
 }
 
@@ -129,7 +77,7 @@ func (d *Doc) Diff(ctx context.Context, since ...commit.ID) ([]crdt.Delta, error
 // The copy is not encrypted, so Fork refuses a private document with [crdt.ErrVersion]: use ForkPrivate.
 func (d *Doc) Fork(ctx context.Context, name string, heads ...commit.ID) (*Doc, error) {
 	if d.Private() {
-		return nil, fmt.Errorf("fork %s: the copy of a private document must be private too (doc fork --private, Doc.ForkPrivate): %w", d.id, cmp.Or(d.alive(), crdt.ErrVersion))
+		return nil, fmt.Errorf("fork %s: the copy of a private document must be private too (doc fork --private, Doc.ForkPrivate): %w", d.id, cmp.Or(d.stored.Alive(), crdt.ErrVersion))
 	}
 	return d.fork(ctx, name, heads, false, func(core *crdt.Doc) ([]block.Block, crdt.Head, error) {
 		return core.Fork(d.replica.o.Key, genesis(nil))
@@ -155,9 +103,9 @@ func (d *Doc) fork(ctx context.Context, name string, heads []commit.ID, private 
 	r := d.replica
 	var blocks []block.Block
 	var head crdt.Head
-	err := d.withCopy(ctx, func(core *crdt.Doc) (err error) {
+	err := d.stored.WithCopy(ctx, func(core *crdt.Doc) (err error) {
 		if len(heads) > 0 {
-			core, err = d.readVersion(ctx, core, heads)
+			core, err = d.stored.ReadVersion(ctx, core, heads)
 		}
 		if err == nil {
 			blocks, head, err = write(core)
@@ -172,7 +120,7 @@ func (d *Doc) fork(ctx context.Context, name string, heads []commit.ID, private 
 	if err != nil || len(heads) == 0 {
 		return fork, err
 	}
-	if err := d.markForked(ctx, heads); err != nil { // the fork is there all the same
+	if err := d.stored.MarkForked(ctx, heads); err != nil { // the fork is there all the same
 		r.log.Info("mark saved version as forked", "doc", d.id, "err", err)
 	}
 	return fork, nil
@@ -180,7 +128,7 @@ func (d *Doc) fork(ctx context.Context, name string, heads []commit.ID, private 
 
 // From returns the document and heads that d was forked from. ok is false if d is not a fork.
 func (d *Doc) From(ctx context.Context) (id commit.ID, heads []commit.ID, ok bool, err error) {
-	err = d.use(ctx, func(s *state) error { id, heads, ok, err = s.core.From(); return err })
+	err = d.stored.Use(ctx, func(s *stored.State) error { id, heads, ok, err = s.Core.From(); return err })
 	return id, heads, ok, err
 }
 
@@ -188,30 +136,18 @@ func (d *Doc) From(ctx context.Context) (id commit.ID, heads []commit.ID, ok boo
 // returns the new commit, or the last of several, once on disk. If there is nothing to undo,
 // the error is [crdt.ErrMissing].
 func (d *Doc) Undo(ctx context.Context) (commit.ID, error) {
-	return d.commitGenerated(ctx, func(s *state) error { return s.asUser(s.core.Undo) })
+	return d.stored.CommitGenerated(ctx, func(s *stored.State) error { return s.AsUser(s.Core.Undo) })
 }
 
 // Redo reverts the last Undo: see [crdt.Doc.Redo].
 func (d *Doc) Redo(ctx context.Context) (commit.ID, error) {
-	return d.commitGenerated(ctx, func(s *state) error { return s.asUser(s.core.Redo) })
-}
-
-// commitGenerated commits edits that the document generates itself, such as those of an undo.
-func (d *Doc) commitGenerated(ctx context.Context, f func(*state) error) (commit.ID, error) {
-	if err := d.checkRemoved(); err != nil {
-		return commit.ID{}, err
-	}
-	if err := d.takeTurn(ctx); err != nil {
-		return commit.ID{}, fmt.Errorf("edit %s: nothing was changed: %w", d.id, err)
-	}
-	defer d.turn.Unlock()
-	return d.commitEdit(ctx, nil, f)
+	return d.stored.CommitGenerated(ctx, func(s *stored.State) error { return s.AsUser(s.Core.Redo) })
 }
 
 // Export writes the document, with all its history, as one CAR: see package archive.
 // A Write that blocks is abandoned when ctx ends or the replica is closed.
 func (d *Doc) Export(ctx context.Context, w io.Writer) (err error) {
-	if err := d.alive(); err != nil {
+	if err := d.stored.Alive(); err != nil {
 		return fmt.Errorf("export %s: %w", d.id, err)
 	}
 	ctx, admitted, err := d.replica.calls.Admit(ctx)
@@ -219,7 +155,7 @@ func (d *Doc) Export(ctx context.Context, w io.Writer) (err error) {
 		return fmt.Errorf("export %s: %w", d.id, err)
 	}
 	defer admitted.End(&err)
-	return d.withCopy(ctx, func(core *crdt.Doc) error {
+	return d.stored.WithCopy(ctx, func(core *crdt.Doc) error {
 		if core.Len() == 0 {
 			return fmt.Errorf("export %s: %w", d.id, ErrEmpty)
 		}
@@ -227,6 +163,6 @@ func (d *Doc) Export(ctx context.Context, w io.Writer) (err error) {
 		if err != nil {
 			return err
 		}
-		return archive.WriteWithCheckpoints(ctxio.Writer(ctx, w), core, newBlockCache(d.replica.store), checkpoints)
+		return archive.WriteWithCheckpoints(ctxio.Writer(ctx, w), core, stored.NewBlockCache(d.replica.store), checkpoints)
 	})
 }

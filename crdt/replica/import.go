@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 )
 
@@ -39,7 +38,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 		}
 		return nil, fmt.Errorf("import %s as %q: the document already exists as %q: %w", a.Doc, HideTickets(name), d.name, ErrName)
 	}
-	if _, err := d.absorb(context.WithValue(ctx, blamedPeerKey{}, peer.ID("")), "", b); err != nil {
+	if _, err := d.absorb(stored.BlameArchive(ctx), "", b); err != nil {
 		return nil, fmt.Errorf("import %s: nothing was changed: %w", d.id, err)
 	}
 	d.syncer.AnnounceSoon()
@@ -79,8 +78,8 @@ func readArchive(ctx context.Context, in io.Reader) (a *archive.Archive, err err
 
 // verify applies an archive to an empty document, which checks that it is whole and authentic.
 func (r *Replica) verify(a *archive.Archive) (b *candidate, err error) {
-	b = &candidate{base: a.Base, signed: a.Heads, blocks: newBlockCache(r.store)}
-	b.blocks.keep(a.Blocks...)
+	b = &candidate{base: a.Base, signed: a.Heads, blocks: stored.NewBlockCache(r.store)}
+	b.blocks.Keep(a.Blocks...)
 	if b.core, err = a.Open(r.author, b.blocks); err != nil {
 		return nil, err
 	}
@@ -88,15 +87,12 @@ func (r *Replica) verify(a *archive.Archive) (b *candidate, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if rejected := invalid(report); len(rejected) > 0 {
+	if rejected := stored.Invalid(report); len(rejected) > 0 {
 		return nil, fmt.Errorf("import %s: %w: %w", a.Doc, archive.ErrIncomplete, rejected[0].Err)
 	}
 	b.applied = report.Applied
 	return b, nil
 }
-
-// archiveRemedy is the advice for an archive that causes a panic.
-const archiveRemedy = "nothing was imported; try a newer p2pnode"
 
 // guardArchive calls f, which reads an archive, and turns a panic into a DamagedError. a may be nil.
 func guardArchive(a *archive.Archive, f func() error) error {
@@ -104,7 +100,7 @@ func guardArchive(a *archive.Archive, f func() error) error {
 	if c == nil {
 		return err
 	}
-	e := &DamagedError{Cause: c, Remedy: archiveRemedy}
+	e := &DamagedError{Cause: c, Remedy: stored.ArchiveRemedy}
 	if a != nil {
 		e.Doc = a.Doc
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // ErrPerson means that a contact card claims to be a further device of a member. Any device can claim that, so ask the
@@ -149,7 +150,7 @@ func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) 
 // prepareDemotion is prepareDeparture if a member has a higher role than the given one.
 func (d *Doc) prepareDemotion(ctx context.Context, who commit.Author, role commit.Role) (shortfall, error) {
 	x := departure{who: who, demotion: true}
-	demotes, _ := query(ctx, d, func(s *state) bool { return x.leaving(s.core).Highest() > role }) // the caller gets the same error later
+	demotes, _ := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return x.leaving(s.Core).Highest() > role }) // the caller gets the same error later
 	if !demotes {
 		return shortfall{}, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -120,7 +121,7 @@ func (d *Doc) fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.Ad
 	if err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return d.withReconnect(ctx, from, pull) }); err != nil {
 		return err
 	}
-	return d.awaitFirstCommit(ctx)
+	return d.stored.AwaitFirstCommit(ctx)
 }
 
 // ErrRolePending accompanies [crdt.ErrRole] from an edit while the ticket is [TicketPending].
@@ -139,7 +140,7 @@ const (
 
 // TicketState reports whether this node still awaits the role of the ticket it joined with.
 func (d *Doc) TicketState(ctx context.Context) (TicketState, error) {
-	if err := d.alive(); err != nil {
+	if err := d.stored.Alive(); err != nil {
 		return TicketSettled, err
 	}
 	return d.version.ticketState(ctx)
@@ -148,8 +149,8 @@ func (d *Doc) TicketState(ctx context.Context) (TicketState, error) {
 // Redeemed reports whether this node's copy shows the effect of a ticket: the copy is no older than the ticket, and this
 // device is a member whose role may come from it. Only the issuer knows for sure.
 func (d *Doc) Redeemed(ctx context.Context, t Ticket) bool {
-	redeemed, err := query(ctx, d, func(s *state) bool {
-		me, r := d.replica.author, roster.Authority(s.core)
+	redeemed, err := stored.Query(ctx, &d.stored, func(s *stored.State) bool {
+		me, r := d.replica.author, roster.Authority(s.Core)
 		before, current := r.Past(t.Heads)
 		granted := t.Secret == nil || !d.Private() || t.Peer.ID == roster.Peer(me)
 		for i := range r.Len() {
@@ -157,7 +158,7 @@ func (d *Doc) Redeemed(ctx context.Context, t Ticket) bool {
 				granted = true
 			}
 		}
-		return t.Doc == d.id && current && granted && s.core.Role(me) > commit.None
+		return t.Doc == d.id && current && granted && s.Core.Role(me) > commit.None
 	})
-	return err == nil && redeemed && d.checkRemoved() == nil
+	return err == nil && redeemed && d.stored.CheckRemoved() == nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -122,8 +123,8 @@ func (r *Replica) dial(ctx context.Context, p peer.AddrInfo) error {
 
 // checkHeads refuses a base that was made on an older membership than the issuer's. A complete history proves itself.
 func (d *privateDoc) checkHeads(ctx context.Context, from peer.ID, heads []commit.ID) error {
-	return d.use(ctx, func(s *state) error {
-		if s.core.Compacted() && slices.ContainsFunc(heads, func(id commit.ID) bool { return !s.core.HasAmendment(id) }) {
+	return d.stored.Use(ctx, func(s *stored.State) error {
+		if s.Core.Compacted() && slices.ContainsFunc(heads, func(id commit.ID) bool { return !s.Core.HasAmendment(id) }) {
 			return fmt.Errorf("join document %s from member %s: %w", d.id, from, errStaleBase)
 		}
 		return nil
@@ -132,14 +133,14 @@ func (d *privateDoc) checkHeads(ctx context.Context, from peer.ID, heads []commi
 
 // checkMember returns nil if this device has a role in the private document.
 func (d *Doc) checkMember(ctx context.Context) error {
-	if err := d.checkRemoved(); err != nil {
+	if err := d.stored.CheckRemoved(); err != nil {
 		return err
 	}
-	return d.explainRole(ctx, d.use(ctx, func(s *state) error {
+	return d.stored.ExplainRole(ctx, d.stored.Use(ctx, func(s *stored.State) error {
 		switch {
-		case s.core.Len() > 0 && !s.core.Private():
+		case s.Core.Len() > 0 && !s.Core.Private():
 			return fmt.Errorf("join document %s: it is not private: %w", d.id, crdt.ErrVersion)
-		case s.core.Role(d.replica.author) == commit.None:
+		case s.Core.Role(d.replica.author) == commit.None:
 			return fmt.Errorf("join document %s: %w", d.id, crdt.ErrRole)
 		}
 		return nil
@@ -150,7 +151,7 @@ func (d *Doc) checkMember(ctx context.Context) error {
 // finding it.
 func (d *privateDoc) introduceMember(ctx context.Context, p peer.AddrInfo) {
 	device, _ := roster.Device(p.ID) // the zero Author has no role
-	if role, err := d.Role(ctx, device); err != nil || role == commit.None || device == d.replica.author {
+	if role, err := d.stored.Role(ctx, device); err != nil || role == commit.None || device == d.replica.author {
 		return
 	}
 	if err := d.introduce(ctx, p); err != nil {

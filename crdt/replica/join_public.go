@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
@@ -52,7 +53,7 @@ func (x *publicShelf) join(ctx context.Context, t Ticket, name string) (*Doc, er
 
 	// A failed join must not leave behind an empty document that it has added.
 	r.forgetIfEmpty(ctx, doc)
-	if !d.forgotten() {
+	if !d.stored.Forgotten() {
 		err = fmt.Errorf("%w; the local copy may be incomplete: open the ticket again", err)
 	}
 	return nil, err
@@ -99,11 +100,11 @@ const (
 func (d *publicDoc) waitForOthers(ctx context.Context, away error, isNew bool) error {
 	first, cancel := context.WithTimeout(ctx, othersTime)
 	defer cancel()
-	if err := d.awaitFirstCommit(first); err != nil {
+	if err := d.stored.AwaitFirstCommit(first); err != nil {
 		return fmt.Errorf("%w; and no other member was found: %w", away, err)
 	}
 	for had, end := 0, (time.Time{}); isNew && d.completePulls.Load() == 0; {
-		has, err := query(ctx, d.Doc, func(s *state) int { return s.core.Len() })
+		has, err := stored.Query(ctx, &d.stored, func(s *stored.State) int { return s.Core.Len() })
 		if err != nil {
 			return err
 		}
@@ -130,7 +131,7 @@ func (d *publicDoc) refusal(status wire.Status, _ io.Reader) error {
 
 // holdTicket stores a ticket, in place of any other, and schedules its redemption.
 func (d *publicDoc) holdTicket(ctx context.Context, t Ticket) error {
-	role, err := d.Role(ctx, d.replica.author)
+	role, err := d.stored.Role(ctx, d.replica.author)
 	if err != nil {
 		return err
 	}
@@ -160,7 +161,7 @@ func (d *publicDoc) ticketState(ctx context.Context) (TicketState, error) {
 	if err != nil || h == nil {
 		return TicketSettled, err
 	}
-	role, err := d.Role(ctx, d.replica.author)
+	role, err := d.stored.Role(ctx, d.replica.author)
 	switch {
 	case err != nil, role == commit.Manage, role > max(h.Role, commit.Read):
 		return TicketSettled, err

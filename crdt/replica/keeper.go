@@ -11,9 +11,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // KeepOptions configure a replica as a keeper. With the zero value it keeps no document.
@@ -54,7 +54,7 @@ func (r *Replica) openKeeping(ctx context.Context) (err error) {
 		policy.Owners = append(policy.Owners, owner)
 	}
 	device := keeper.Options{
-		Key: r.o.Key, Host: r.o.Host, Records: store.Gate(r.o.Store, r.disk), Attachments: o.Attachments, Logger: r.log,
+		Key: r.o.Key, Host: r.o.Host, Records: r.set.Records(), Attachments: o.Attachments, Logger: r.log,
 		Online: r.Online, OnFault: r.o.OnFault,
 	}
 	if r.keeperClient, err = keeper.OpenClient(ctx, device, view[keeper.Original]{r}.Find); err != nil {
@@ -81,11 +81,11 @@ func (k *docKeeping) current() []commit.Author {
 
 // noteKeeping informs the keeper server or client of changes in a state that was loaded or written. The document's mu
 // is held.
-func (d *privateDoc) noteKeeping(s *state) {
+func (d *privateDoc) noteKeeping(s *stored.State) {
 	r := d.replica
-	kept := r.keeperServer.Measured(d.id, s.tip)
-	amendments := s.core.Amendments()
-	log := [2]uint64{s.tip.First, s.tip.End}
+	kept := r.keeperServer.Measured(d.id, s.Tip)
+	amendments := s.Core.Amendments()
+	log := [2]uint64{s.Tip.First, s.Tip.End}
 	changed, amended := d.keeping.log != log, d.keeping.amendments != len(amendments)
 	d.keeping.log, d.keeping.amendments = log, len(amendments)
 	if kept && changed {
@@ -95,7 +95,7 @@ func (d *privateDoc) noteKeeping(s *state) {
 		return
 	}
 	var keepers []commit.Author
-	for _, m := range s.core.Devices() {
+	for _, m := range s.Core.Devices() {
 		if m.Keeper {
 			keepers = append(keepers, m.Card.Device)
 		}
@@ -104,8 +104,8 @@ func (d *privateDoc) noteKeeping(s *state) {
 	switch granted := slices.Contains(keepers, r.author); {
 	case granted && len(r.keeperServer.Ledger().Policy().Owners) > 0:
 		r.keeperServer.TendSoon(handle{d.Doc}) // a restored document has no account yet
-	case !granted && !kept && s.core.Role(r.author) > commit.None:
-		r.spawn(func() { r.keeperClient.Record(handle{d.Doc}, amendments, d.keeping.current) })
+	case !granted && !kept && s.Core.Role(r.author) > commit.None:
+		r.set.Spawn(func() { r.keeperClient.Record(handle{d.Doc}, amendments, d.keeping.current) })
 	}
 }
 
@@ -137,7 +137,7 @@ var (
 
 // Keepers returns the keepers of a private document, with the addresses in their grants.
 func (d *Doc) Keepers(ctx context.Context) ([]peer.AddrInfo, error) {
-	return query(ctx, d, func(s *state) []peer.AddrInfo { return roster.Keepers(s.core) })
+	return stored.Query(ctx, &d.stored, func(s *stored.State) []peer.AddrInfo { return roster.Keepers(s.Core) })
 }
 
 // AddKeeper makes a peer a keeper of a private document: it stores and forwards commits and attachments, and gets no
@@ -148,7 +148,7 @@ func (d *Doc) Keepers(ctx context.Context) ([]peer.AddrInfo, error) {
 // [ErrNoKeeper], [ErrNotServed] or [ErrQuota]. It returns once the keeper has the commits on disk. Attachments follow:
 // see [Doc.WaitKept].
 func (d *Doc) AddKeeper(ctx context.Context, keeper peer.AddrInfo) error {
-	return addingKeeper(keeper, d.whileOpen(ctx, func(ctx context.Context) error {
+	return addingKeeper(keeper, d.stored.WhileOpen(ctx, func(ctx context.Context) error {
 		return d.replica.keeperClient.Add(ctx, handle{d}, keeper)
 	}))
 }
@@ -156,7 +156,7 @@ func (d *Doc) AddKeeper(ctx context.Context, keeper peer.AddrInfo) error {
 // AddKeeperCard is AddKeeper for a keeper whose card is known. It needs no connection: the keeper is offered the
 // document as soon as it is reachable, and only [Doc.WaitKept] reports a refusal.
 func (d *Doc) AddKeeperCard(ctx context.Context, card commit.Card, keeper peer.AddrInfo) error {
-	if err := d.replica.alive(); err != nil {
+	if err := d.stored.Set().Alive(); err != nil {
 		return addingKeeper(keeper, err)
 	}
 	return addingKeeper(keeper, d.replica.keeperClient.AddCard(ctx, handle{d}, card, keeper))
@@ -165,7 +165,7 @@ func (d *Doc) AddKeeperCard(ctx context.Context, card commit.Card, keeper peer.A
 // AddKeeperLater calls [Doc.AddKeeper] in the background until it succeeds, also after a restart. It needs no
 // connection. [Doc.WaitKept] waits for that, and reports a refusal.
 func (d *Doc) AddKeeperLater(ctx context.Context, keeper peer.AddrInfo) error {
-	if err := d.replica.alive(); err != nil {
+	if err := d.stored.Set().Alive(); err != nil {
 		return addingKeeper(keeper, err)
 	}
 	return addingKeeper(keeper, d.replica.keeperClient.AddLater(ctx, handle{d}, keeper))
@@ -193,7 +193,7 @@ type KeptDoc struct {
 
 // Kept returns the documents that this node stores as a keeper, sorted by owner and ID.
 func (r *Replica) Kept(ctx context.Context) (list []KeptDoc, err error) {
-	if err := r.alive(); err != nil {
+	if err := r.set.Alive(); err != nil {
 		return nil, err
 	}
 	r.keeperServer.Prune(ctx)
@@ -204,7 +204,7 @@ func (r *Replica) Kept(ctx context.Context) (list []KeptDoc, err error) {
 			continue
 		}
 		lacks, err := r.keeperServer.Lacks(ctx, handle{d})
-		if err != nil && !d.forgotten() {
+		if err != nil && !d.stored.Forgotten() {
 			return nil, fmt.Errorf("list kept documents: %w", err)
 		}
 		x := KeptDoc{ID: a.Doc, Owner: roster.Peer(a.Owner), HistorySize: a.History, AttachmentsSize: a.Attachments, Incomplete: len(lacks)}
@@ -222,7 +222,7 @@ func (r *Replica) Kept(ctx context.Context) (list []KeptDoc, err error) {
 // DropKept deletes a kept document and frees its quota; garbage collection then removes its attachments. The keeper
 // refuses the document until a manager calls [Doc.AddKeeper] again. The error is [ErrUnknown] if it is not kept.
 func (r *Replica) DropKept(ctx context.Context, id commit.ID) error {
-	if err := r.alive(); err != nil {
+	if err := r.set.Alive(); err != nil {
 		return err
 	}
 	if err := r.keeperServer.Drop(ctx, id); err != nil {

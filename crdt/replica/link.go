@@ -32,9 +32,9 @@ func (r *Replica) Indexes() []*Doc {
 	return slices.DeleteFunc(r.allDocs(), func(d *Doc) bool { return !d.isIndex() })
 }
 
-// linking is admitCall, but it does not call f if ctx has ended.
+// linking is AdmitCall, but it does not call f if ctx has ended.
 func (r *Replica) linking(ctx context.Context, f func(context.Context) error) error {
-	return r.admitCall(ctx, func(ctx context.Context) error {
+	return r.set.AdmitCall(ctx, func(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -84,7 +84,7 @@ func (r *Replica) JoinLink(ctx context.Context, t Ticket, name string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, linkWaitTime)
 	defer cancel()
-	for _, err := range d.Watch(ctx) {
+	for _, err := range d.stored.Watch(ctx) {
 		if r.links.Served(ctx, handle{d}) || err != nil {
 			break
 		}
@@ -122,7 +122,7 @@ type LinkedDevice struct {
 
 // Linked returns the devices of this device's person, itself included, sorted by key.
 func (r *Replica) Linked(ctx context.Context) ([]LinkedDevice, error) {
-	if err := r.alive(); err != nil {
+	if err := r.set.Alive(); err != nil {
 		return nil, err
 	}
 	var list []LinkedDevice
@@ -137,7 +137,7 @@ func (r *Replica) Linked(ctx context.Context) ([]LinkedDevice, error) {
 // this replica is opened with that one's key. A link that this replica has for the key stays.
 func (r *Replica) RestoreLinks(ctx context.Context, from *Replica) error {
 	err := r.linking(ctx, func(ctx context.Context) error {
-		if err := from.alive(); err != nil {
+		if err := from.set.Alive(); err != nil {
 			return err
 		}
 		return r.links.Restore(ctx, from.store, func(index commit.ID) (err error) {
@@ -211,7 +211,7 @@ func (r *Replica) prepareUnlink(ctx context.Context, device commit.Author) (shor
 func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, stray func(crdt.Device) bool) (result Unlinked, err error) {
 	var docs, following []*privateDoc
 	for _, d := range r.private.only(r.Docs()) {
-		if d.touch(ctx) == nil && d.Workspace() != nil {
+		if d.stored.Touch(ctx) == nil && d.Workspace() != nil {
 			following = append(following, d)
 		} else {
 			docs = append(docs, d)
@@ -219,7 +219,7 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 	}
 
 	for _, d := range docs {
-		members, err := d.Devices(ctx)
+		members, err := d.stored.Devices(ctx)
 		if err == nil && roster.List(members).Has(device) {
 			var removal Removal
 			if removal, err = d.remove(ctx, device, RemoveOptions{Device: true}); err == nil {
@@ -243,7 +243,7 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 		if w := d.Workspace(); w != nil && d.Shuns(device) {
 			w.tendNow(ctx, d)
 			result.Missing = append(result.Missing, d.orphans(ctx, w.space.team.Load().Members)...)
-			if role, err := d.Role(ctx, device); err != nil || role > commit.None {
+			if role, err := d.stored.Role(ctx, device); err != nil || role > commit.None {
 				result.Remains = append(result.Remains, d.Doc)
 			}
 		}

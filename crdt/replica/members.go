@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"crypto/ed25519"
 	"fmt"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // Card returns this device's contact card, with which a manager invites it to a private document.
@@ -36,7 +36,7 @@ func (r *Replica) privateGenesis(o PrivateOptions) crdt.PrivateGenesis {
 // CreatePrivate creates a private document, which has version 2: its content is encrypted, only members sync it, and a
 // removal holds. This device is its owner. The name is local, and may be "".
 func (r *Replica) CreatePrivate(ctx context.Context, name string, o PrivateOptions) (*Doc, error) {
-	if err := r.alive(); err != nil {
+	if err := r.set.Alive(); err != nil {
 		return nil, err
 	}
 	b, head, err := crdt.CreatePrivate(r.o.Key, r.privateGenesis(o))
@@ -49,7 +49,7 @@ func (r *Replica) CreatePrivate(ctx context.Context, name string, o PrivateOptio
 
 // Devices returns the members of a private document, with its recovery key and keepers.
 func (d *Doc) Devices(ctx context.Context) ([]crdt.Device, error) {
-	return query(ctx, d, func(s *state) []crdt.Device { return s.core.Devices() })
+	return d.stored.Devices(ctx)
 }
 
 // Amend changes the membership of a private document: see [crdt.Doc.Amend]. In the same write it replaces the key
@@ -61,7 +61,7 @@ func (d *Doc) Amend(ctx context.Context, a crdt.Amendment) (commit.ID, error) {
 
 // amending is a change that amends the membership.
 type amending struct {
-	*change
+	*stored.Change
 	core *crdt.Doc
 	last commit.ID // the latest amendment, or zero
 	// removes is set once an amendment has ended a grant.
@@ -82,13 +82,13 @@ func (m *amending) amend(a crdt.Amendment) error {
 
 // emit makes an amendment in any document, and leaves a new key to the next edit.
 func (m *amending) emit(a crdt.Amendment) error {
-	b, head, report, err := m.core.Amend(m.key, m.now, a)
+	b, head, report, err := m.core.Amend(m.Key, m.Now, a)
 	if err != nil {
 		return err
 	}
-	m.add(b)
-	m.report.Void = append(m.report.Void, report.Void...)
-	m.report.Restored = append(m.report.Restored, report.Restored...)
+	m.Add(b)
+	m.Report.Void = append(m.Report.Void, report.Void...)
+	m.Report.Restored = append(m.Report.Restored, report.Restored...)
 	m.last = head.ID
 	return nil
 }
@@ -96,55 +96,39 @@ func (m *amending) emit(a crdt.Amendment) error {
 // changeMembers writes the amendments that f makes, with a new key if they remove a member, and with keys for new
 // members. It returns the last amendment, or the zero ID.
 func (d *Doc) changeMembers(ctx context.Context, f func(*amending) error) (commit.ID, error) {
-	if err := d.takeTurn(ctx); err != nil {
+	turn, err := d.stored.TakeTurn(ctx)
+	if err != nil {
 		return commit.ID{}, fmt.Errorf("change members of %s: %w", d.id, err)
 	}
-	id, err := d.version.changeMembersInTurn(ctx, f)
-	d.turn.Unlock()
-	return id, d.explainRole(ctx, err)
+	id, err := d.version.changeMembersInTurn(ctx, turn, f)
+	turn.End()
+	return id, d.stored.ExplainRole(ctx, err)
 }
 
-func (d *privateDoc) changeMembersInTurn(ctx context.Context, f func(*amending) error) (commit.ID, error) {
-	if err := d.checkRemoved(); err != nil {
+func (d *privateDoc) changeMembersInTurn(ctx context.Context, turn stored.Turn, f func(*amending) error) (commit.ID, error) {
+	if err := d.stored.CheckRemoved(); err != nil {
 		return commit.ID{}, err
 	}
 	var m amending
 	var refused error // the pending edits of others must still be written
-	_, err := d.writeInTurn(ctx, func(c *change) error {
-		if err := c.mergeHeads(); err != nil {
+	_, err := turn.Write(ctx, func(c *stored.Change) error {
+		if err := c.MergeHeads(); err != nil {
 			return err
 		}
-		m = amending{change: c, core: c.state.core}
+		m = amending{Change: c, core: c.State.Core}
 		refused = f(&m)
 		if m.last == (commit.ID{}) {
 			return nil
 		}
 		if m.removes {
-			if err := c.rekey(); err != nil {
+			if err := c.Rekey(); err != nil {
 				return err
 			}
 		}
-		return c.supply()
+		return c.Supply()
 	})
 	if err := cmp.Or(err, refused); err != nil {
 		return commit.ID{}, err
 	}
 	return m.last, nil
-}
-
-// rekey starts a new epoch if an edit needs one.
-func (c *change) rekey() error { return c.repeat(c.state.core.Rekey) }
-
-// supply wraps keys for the readers that lack them.
-func (c *change) supply() error { return c.repeat(c.state.core.Supply) }
-
-// repeat calls next and adds its commit, until next makes none.
-func (c *change) repeat(next func(ed25519.PrivateKey, uint64) (block.Block, crdt.Head, error)) error {
-	for {
-		b, _, err := next(c.key, c.now)
-		if err != nil || b.Size() == 0 {
-			return err
-		}
-		c.add(b)
-	}
 }

@@ -63,7 +63,7 @@ func (d *Doc) SetPresence(ctx context.Context, session string, state []byte) err
 
 // forPresence returns the document if it is open and has presence.
 func (d *Doc) forPresence(ctx context.Context) (*privateDoc, error) {
-	if err := d.alive(); err != nil {
+	if err := d.stored.Alive(); err != nil {
 		return nil, err
 	}
 	p, ok := d.asPrivate()
@@ -75,14 +75,14 @@ func (d *Doc) forPresence(ctx context.Context) (*privateDoc, error) {
 
 // checkReader checks that this device is a member with a key.
 func (d *privateDoc) checkReader(ctx context.Context) error {
-	members, err := d.Devices(ctx)
+	members, err := d.stored.Devices(ctx)
 	if err != nil {
 		return err
 	}
 	if me, ok := roster.List(members).Find(d.replica.author); !ok || me.Keeper {
 		return fmt.Errorf("this device is not a member that reads the document: %w", crdt.ErrRole)
 	}
-	return d.checkRemoved()
+	return d.stored.CheckRemoved()
 }
 
 // Presences yields all sessions that are present in a private document, this device's too, sorted by device and session:
@@ -102,7 +102,7 @@ func (d *Doc) Presences(ctx context.Context) iter.Seq2[[]Presence, error] {
 }
 
 func (d *privateDoc) watchPresence(ctx context.Context, yield func([]Presence, error) bool) error {
-	if d.editor.Inside() {
+	if d.stored.InUpdate() {
 		return ErrInUpdate
 	}
 
@@ -129,9 +129,9 @@ func (d *privateDoc) watchPresence(ctx context.Context, yield func([]Presence, e
 		select {
 		case <-stepped:
 		case <-ctx.Done():
-		case <-d.gone:
+		case <-d.stored.Gone():
 			return ErrUnknown
-		case <-d.replica.closed:
+		case <-d.replica.set.Closed():
 			return ErrClosed
 		}
 	}
@@ -146,11 +146,11 @@ type personsOf struct {
 }
 
 func (x *personsOf) update(ctx context.Context, d *privateDoc) error {
-	changed, circle := d.replica.Changed(), d.mesh.Circle()
+	changed, circle := d.replica.set.Changed(), d.mesh.Circle()
 	if circle != nil && circle == x.circle && changed == x.changed {
 		return nil
 	}
-	members, err := d.Devices(ctx)
+	members, err := d.stored.Devices(ctx)
 	x.changed, x.circle, x.persons = changed, circle, make(map[commit.Author]commit.Person)
 	for _, m := range members {
 		x.persons[m.Card.Device] = m.Card.Person

@@ -7,8 +7,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -35,7 +37,9 @@ type privateDoc struct {
 }
 
 func (x *privateShelf) open(doc *Doc) (version, syncer.Syncer) {
-	d := &privateDoc{Doc: doc, mesh: x.replica.mesh.NewDoc(doc.forSyncer())}
+	d := &privateDoc{Doc: doc}
+	d.stored.Init(x.replica.set, stored.Entry{ID: d.id, Name: d.name, Private: true}, d)
+	d.mesh = x.replica.mesh.NewDoc(doc.forSyncer())
 	return d, d.mesh
 }
 
@@ -75,9 +79,9 @@ func (x *privateShelf) meshOptions() meshsync.Options {
 	r := x.replica
 	return meshsync.Options{
 		Key: r.o.Key, Host: r.o.Host, Locator: r.o.Locator, Interval: r.o.Interval,
-		Store: r.store, Addresses: r.addresses, Counts: &r.counts, Logger: r.log,
-		Find: x.findMesh, IndexOf: x.indexOf, DocsLock: r.docsLock, MembersChanged: r.changes.notify, Lacking: x.offerAgain,
-		Alive: r.alive, Online: r.Online, Running: r.runs.Load, Background: r.background, Lingering: r.lingering,
+		Store: r.store, Addresses: r.addresses, Counts: &r.set.Counts, Logger: r.log,
+		Find: x.findMesh, IndexOf: x.indexOf, DocsLock: r.set.ListLock, MembersChanged: r.set.NoteChanged, Lacking: x.offerAgain,
+		Alive: r.set.Alive, Online: r.Online, Running: r.runs.Load, Background: r.background, Lingering: r.lingering,
 		IsBusy: isBusy, IsDenied: isDenied, OnFault: r.o.OnFault,
 		Request: func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, wire.Status, error) {
 			return r.exchange(ctx, to, wire.PrivateProtocol, request)
@@ -107,14 +111,14 @@ func (x *privateShelf) indexOf(ctx context.Context, doc commit.ID) commit.ID {
 func (x *privateShelf) offerAgain(doc commit.ID, member commit.Author) {
 	r := x.replica
 	if d := x.find(wire.Topic(doc)); d != nil {
-		r.spawn(func() { r.keeperClient.OfferAgain(handle{d.Doc}, member) })
+		r.set.Spawn(func() { r.keeperClient.OfferAgain(handle{d.Doc}, member) })
 	}
 }
 
 // resumeLoaded schedules the background work of the documents that were loaded before Run.
 func (x *privateShelf) resumeLoaded(ctx context.Context) {
-	for _, d := range x.only(x.replica.resident.list()) {
-		_ = d.use(ctx, func(s *state) error { d.supplySoon(s); d.maintainHorizonSoon(s); return nil })
+	for _, d := range x.loaded() {
+		_ = d.stored.Use(ctx, func(s *stored.State) error { d.supplySoon(s); d.maintainHorizonSoon(s); return nil })
 	}
 }
 
@@ -133,13 +137,10 @@ func (d *privateDoc) unshelve() {
 	delete(r.private.byTopic, wire.Topic(d.id))
 }
 
-// noteLog updates the catalog and the keepers, and schedules the keys and votes that this device owes.
-func (d *privateDoc) noteLog(s *state) {
-	n := s.core.AmendmentCount()
-	amended := n != s.catalogued || n == 0
-	s.catalogued = n
+// NoteLog updates the catalog and the keepers, and schedules the keys and votes that this device owes.
+func (d *privateDoc) NoteLog(s *stored.State, amended bool) {
 	d.notePlace(s, amended)
-	d.mesh.Update(s.core, s.tip, amended)
+	d.mesh.Update(s.Core, s.Tip, amended)
 
 	d.supplySoon(s)
 	d.maintainHorizonSoon(s)
@@ -149,22 +150,22 @@ func (d *privateDoc) noteLog(s *state) {
 // noteChange has the linked devices brought up to date.
 func (d *privateDoc) noteChange() { d.replica.links.Touch(d.id) }
 
-// noteReceived forwards the commits to the neighbours, and acts on any recovery among them.
-func (d *privateDoc) noteReceived(ctx context.Context, from peer.ID, c *change) {
-	applied := c.report.Applied
-	d.mesh.Spread(from, applied, c.appliedHeads)
-	d.reportLostWork(ctx, applied)
+// NoteReceived forwards the commits to the neighbours, and acts on any recovery among them.
+func (d *privateDoc) NoteReceived(ctx context.Context, turn stored.Turn, from peer.ID, c *stored.Change) {
+	applied := c.Report.Applied
+	d.mesh.Spread(from, applied, c.AppliedHeads)
+	d.reportLostWork(ctx, turn, applied)
 	d.followRecovery(applied)
 }
 
-func (d *privateDoc) charge(from peer.ID, size uint64) error {
+func (d *privateDoc) Charge(from peer.ID, size uint64) error {
 	return d.replica.keeperServer.Charge(d.id, from, size)
 }
 
-// removedBy leaves the answer to the workspace, if there is one. A role that only the document has lost is granted again.
-func (d *privateDoc) removedBy() (commit.Author, bool) {
+// RemovedBy leaves the answer to the workspace, if there is one. A role that only the document has lost is granted again.
+func (d *privateDoc) RemovedBy() (commit.Author, bool) {
 	if w := d.Workspace(); w != nil {
-		return w.index.removedBy()
+		return w.index.RemovedBy()
 	}
 	return d.mesh.RemovedBy()
 }
@@ -176,4 +177,22 @@ func (d *privateDoc) introduce(ctx context.Context, who peer.AddrInfo) error {
 		d.proven.Add(who.ID)
 	}
 	return d.mesh.Remember(ctx, who)
+}
+
+// NoteWritten sends this device's commits to the members, and has the linked devices brought up to date.
+func (d *privateDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
+	if len(c.Own) > 0 {
+		d.mesh.Publish(c.Own, heads)
+	}
+	d.noteChange()
+}
+
+// loaded returns the private documents that are in memory.
+func (x *privateShelf) loaded() (list []*privateDoc) {
+	for _, doc := range x.replica.set.Loaded() {
+		if d := x.find(wire.Topic(doc.ID())); d != nil {
+			list = append(list, d)
+		}
+	}
+	return list
 }

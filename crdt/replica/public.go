@@ -8,8 +8,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/held"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
@@ -33,7 +35,8 @@ type publicDoc struct {
 func (x *publicShelf) open(doc *Doc) (version, syncer.Syncer) {
 	r := x.replica
 	d := &publicDoc{Doc: doc}
-	d.held = held.New(held.Options{Doc: d.id, Store: r.store, Logger: r.log, DocsLock: r.docsLock, Alive: d.alive, Redeem: d.redeemHeld})
+	d.stored.Init(r.set, stored.Entry{ID: d.id, Name: d.name}, d)
+	d.held = held.New(held.Options{Doc: d.id, Store: r.store, Logger: r.log, DocsLock: r.set.ListLock, Alive: d.stored.Alive, Redeem: d.redeemHeld})
 	d.topic = topicsync.New(x.topicOptions(), d.forSyncer(), d.held)
 	return d, d.topic
 }
@@ -53,7 +56,7 @@ func (x *publicShelf) topicOptions() topicsync.Options {
 	r := x.replica
 	o := topicsync.Options{
 		Host: r.o.Host, Switch: &r.online, Interval: r.o.Interval, Hello: x.hello,
-		IsBusy: isBusy, OnFault: r.o.OnFault, Counts: &r.counts, Logger: r.log,
+		IsBusy: isBusy, OnFault: r.o.OnFault, Counts: &r.set.Counts, Logger: r.log,
 	}
 	if r.o.Topics != nil {
 		o.Join = x.joinTopic
@@ -119,9 +122,9 @@ func (x *publicShelf) respond(ctx context.Context, st *stream.Stream, from peer.
 		return nil
 	}
 
-	r.counts.Served.Add(1)
+	r.set.Counts.Served.Add(1)
 	defer st.ReplyBusyIfLate()()
-	err = d.guardPeer(ctx, from, func(ctx context.Context) error {
+	err = d.stored.GuardPeer(ctx, from, func(ctx context.Context) error {
 		switch req.Kind {
 		case wire.Hello:
 			return d.topic.AnswerHello(st, from)
@@ -147,8 +150,8 @@ func (d *publicDoc) shelve() {
 // start starts the document's sync, if Run is active. The replica's mu is held.
 func (d *publicDoc) start() {
 	if start := d.replica.start; start != nil {
-		d.running.Add(1)
-		start(func(ctx context.Context) { defer d.running.Done(); d.topic.Run(ctx) })
+		done := d.stored.AddTask()
+		start(func(ctx context.Context) { defer done(); d.topic.Run(ctx) })
 	}
 }
 
@@ -166,7 +169,14 @@ func (d *publicDoc) sendRequest(ctx context.Context, _ ed25519.PrivateKey, to pe
 
 // Version 1 has no catalog, keepers or linked devices to inform, and its topic forwards announcements by itself.
 
-func (d *publicDoc) noteLog(*state)                                 {}
-func (d *publicDoc) noteChange()                                    {}
-func (d *publicDoc) noteReceived(context.Context, peer.ID, *change) {}
-func (d *publicDoc) charge(peer.ID, uint64) error                   { return nil }
+func (d *publicDoc) NoteLog(*stored.State, bool)                                        {}
+func (d *publicDoc) noteChange()                                                        {}
+func (d *publicDoc) NoteReceived(context.Context, stored.Turn, peer.ID, *stored.Change) {}
+func (d *publicDoc) Charge(peer.ID, uint64) error                                       { return nil }
+
+// NoteWritten announces this device's commits.
+func (d *publicDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
+	if len(c.Own) > 0 {
+		d.topic.Publish(c.Own, heads)
+	}
+}

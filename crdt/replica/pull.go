@@ -15,16 +15,12 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
-)
-
-const (
-	// landmarksMax is how many commits the first request of a pull names.
-	landmarksMax = 256
 )
 
 // pull fetches missing commits from a peer and returns how many it applied. A fault of the peer
@@ -42,7 +38,7 @@ type source struct {
 
 // pull implements Doc.pull, for any signer.
 func (x source) pull(ctx context.Context) (applied int, err error) {
-	err = x.doc.guardPeer(ctx, x.from, func(ctx context.Context) error {
+	err = x.doc.stored.GuardPeer(ctx, x.from, func(ctx context.Context) error {
 		end, err := x.doc.pullers.begin(ctx, x.from)
 		if err != nil {
 			return err
@@ -109,7 +105,7 @@ func (s *pullers) take(p peer.ID) (ended chan struct{}, mine bool) {
 
 func (x source) pullAll(ctx context.Context) (applied int, err error) {
 	r := x.doc.replica
-	if err := x.doc.version.charge(x.from, 0); err != nil {
+	if err := x.doc.stored.Charge(x.from, 0); err != nil {
 		return 0, err
 	}
 
@@ -118,8 +114,8 @@ func (x source) pullAll(ctx context.Context) (applied int, err error) {
 
 	// The request names some local commits, from which the peer infers the missing ones. They may be shown only to a
 	// peer that has proven to know the document.
-	request, err := query(ctx, x.doc, func(s *state) wire.Request {
-		return wire.Request{Kind: wire.Pull, Commits: uint64(s.core.Recent()), Have: s.landmarks()}
+	request, err := stored.Query(ctx, &x.doc.stored, func(s *stored.State) wire.Request {
+		return wire.Request{Kind: wire.Pull, Commits: uint64(s.Core.Recent()), Have: s.Landmarks()}
 	})
 	if err != nil {
 		return 0, err
@@ -148,7 +144,7 @@ func (x source) pullAll(ctx context.Context) (applied int, err error) {
 		return 0, &StatusError{x.from, status}
 	}
 
-	r.counts.Pulled.Add(1)
+	r.set.Counts.Pulled.Add(1)
 	applied, err = x.unpack(ctx, st)
 	if known || applied > 0 { // any stranger can answer OK
 		x.doc.recordPeer(ctx, x.from)
@@ -156,7 +152,7 @@ func (x source) pullAll(ctx context.Context) (applied int, err error) {
 			x.doc.completePulls.Add(1)
 		}
 	}
-	r.counts.Bytes.Add(st.BytesRead)
+	r.set.Counts.Bytes.Add(st.BytesRead)
 	return applied, err
 }
 
@@ -222,12 +218,12 @@ func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 	if b.size > wire.SectionSizeMax { // not the peer's fault: writers may have agreed late
 		return fmt.Errorf("base is still unproven after %d bytes: %w", b.size, wire.ErrLimit)
 	}
-	b.blocks.keep(s.Blocks...)
+	b.blocks.Keep(s.Blocks...)
 	report, err := b.core.Apply(s.Blocks, s.Heads)
 	if err != nil {
 		return err
 	}
-	if rejected := invalid(report); len(rejected) > 0 {
+	if rejected := stored.Invalid(report); len(rejected) > 0 {
 		return u.blame(fault.DocInvalid, rejected[0].Err)
 	}
 	b.signed = append(b.signed, s.Heads...)
@@ -251,7 +247,7 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 	if len(s.Heads) == 0 {
 		return u.blame(fault.DocMalformed, fmt.Errorf("section without heads: %w", wire.ErrMalformed))
 	}
-	report, err := u.doc.receive(ctx, u.from, s.Blocks, s.Heads)
+	report, err := u.doc.stored.Receive(ctx, u.from, s.Blocks, s.Heads)
 	u.applied += len(report.Applied)
 	switch {
 	case err != nil:
@@ -260,14 +256,14 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 		return report.Rejected[0].Err
 	}
 	u.whole = u.whole || slices.ContainsFunc(s.Blocks, func(b block.Block) bool { return b.Cid() == u.doc.id.Cid() })
-	incomplete, err := query(ctx, u.doc, func(st *state) bool {
-		if u.doc.version.strands(st.core, s.Heads) {
+	incomplete, err := stored.Query(ctx, &u.doc.stored, func(st *stored.State) bool {
+		if u.doc.version.strands(st.Core, s.Heads) {
 			u.stranded = true
 		}
-		if _, ok := st.core.Horizon(); ok {
+		if _, ok := st.Core.Horizon(); ok {
 			return false // an honest peer's heads may precede it, or be excluded by it
 		}
-		return lacks(st.core, s.Heads)
+		return stored.Lacks(st.Core, s.Heads)
 	})
 	if incomplete {
 		return u.blame(fault.DocIncomplete, fmt.Errorf("heads without their ancestors: %w", wire.ErrMalformed))

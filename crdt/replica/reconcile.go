@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/reconcile"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
@@ -30,10 +31,10 @@ func needsSurvey(count, known uint64, missing int) bool {
 
 // commitSet returns the commits on disk in the form that a survey compares.
 func (d *Doc) commitSet(ctx context.Context) (*reconcile.Set, error) {
-	commits, err := query(ctx, d, func(s *state) []reconcile.Commit {
-		commits := make([]reconcile.Commit, 0, s.core.Len())
-		for id, gen := range s.core.Gens() {
-			if s.blocks.has(id) {
+	commits, err := stored.Query(ctx, &d.stored, func(s *stored.State) []reconcile.Commit {
+		commits := make([]reconcile.Commit, 0, s.Core.Len())
+		for id, gen := range s.Core.Gens() {
+			if s.Blocks.Has(id) {
 				commits = append(commits, reconcile.Commit{Gen: gen, ID: id})
 			}
 		}
@@ -52,7 +53,7 @@ func (x source) survey(ctx context.Context) ([]commit.ID, error) {
 	if err != nil {
 		return nil, err
 	}
-	x.doc.replica.counts.Surveyed.Add(1)
+	x.doc.replica.set.Counts.Surveyed.Add(1)
 	survey := reconcile.NewSurvey(own)
 	for questions := survey.Questions(); len(questions) > 0; questions = survey.Questions() {
 		var answers []reconcile.Answer
@@ -73,8 +74,8 @@ func (x source) survey(ctx context.Context) ([]commit.ID, error) {
 			return nil, err
 		}
 	}
-	return query(ctx, x.doc, func(s *state) []commit.ID {
-		return slices.DeleteFunc(s.core.Without(survey.Lacks(), wire.LandmarksMax), func(id commit.ID) bool { return !s.blocks.has(id) })
+	return stored.Query(ctx, &x.doc.stored, func(s *stored.State) []commit.ID {
+		return slices.DeleteFunc(s.Core.Without(survey.Lacks(), wire.LandmarksMax), func(id commit.ID) bool { return !s.Blocks.Has(id) })
 	})
 }
 
@@ -89,7 +90,7 @@ func (x source) requestRanges(ctx context.Context, ranges []reconcile.Range) ([]
 	if err != nil {
 		return nil, fmt.Errorf("read reconciliation answers: %w", err)
 	}
-	x.doc.replica.counts.Bytes.Add(st.BytesRead)
+	x.doc.replica.set.Counts.Bytes.Add(st.BytesRead)
 	return wire.DecodeAnswers(data, len(ranges))
 }
 

@@ -98,7 +98,7 @@ func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Ti
 			why = d.explainDial(err)
 		}
 		switch {
-		case d.completePulls.Load() != supplied, dialerr.Of(err) == dialerr.Banned, d.forgotten():
+		case d.completePulls.Load() != supplied, dialerr.Of(err) == dialerr.Banned, d.stored.Forgotten():
 			return why
 		case !backoff.Sleep(ctx, redial.Pause):
 			return fmt.Errorf("wait for the issuer to come back: %w: %w", why, ctx.Err())

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // RecoverOptions describes a recovery. Doc is required.
@@ -109,45 +110,45 @@ func (d *privateDoc) recover(ctx context.Context, key RecoveryKey, o RecoverOpti
 // commitAs runs f with the recovery key as the author, and stores its commits. That takes a copy of the document, since
 // a crdt.Doc has one author.
 func (d *privateDoc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) error) error {
-	a, err := d.archive(ctx)
+	a, err := d.stored.Archive(ctx)
 	if err != nil {
 		return err
 	}
 
 	// Build the copy from an archive, and run f on it.
-	s := &state{blocks: newBlockCache(d.replica.store)}
-	m := &amending{change: &change{state: s, key: key.signing(), now: uint64(time.Now().UnixMilli())}}
-	err = d.guardCopy(func() (err error) {
-		s.blocks.keep(a.Blocks...)
-		if s.core, err = a.Open(commit.AuthorOf(m.key), s.blocks); err != nil {
+	s := &stored.State{Blocks: stored.NewBlockCache(d.replica.store)}
+	m := &amending{Change: &stored.Change{State: s, Key: key.signing(), Now: uint64(time.Now().UnixMilli())}}
+	err = d.stored.GuardCopy(func() (err error) {
+		s.Blocks.Keep(a.Blocks...)
+		if s.Core, err = a.Open(commit.AuthorOf(m.Key), s.Blocks); err != nil {
 			return err
 		}
-		if err := s.core.Unlock(m.key); err != nil {
+		if err := s.Core.Unlock(m.Key); err != nil {
 			return err
 		}
-		if _, err := a.Import(s.core); err != nil {
+		if _, err := a.Import(s.Core); err != nil {
 			return err
 		}
-		m.core = s.core
-		if m.core.Role(commit.AuthorOf(m.key)) != commit.Recovery {
+		m.core = s.Core
+		if m.core.Role(commit.AuthorOf(m.Key)) != commit.Recovery {
 			return fmt.Errorf("%w: it belongs to another document", ErrRecoveryKey)
 		}
 		m.core.Hold(func() error { return d.hold(s) }) // the copy needs no lock
-		if err := m.mergeHeads(); err != nil {
+		if err := m.MergeHeads(); err != nil {
 			return err
 		}
 		return f(m)
 	})
-	if err != nil || len(m.own) == 0 {
+	if err != nil || len(m.Own) == 0 {
 		return err
 	}
 
 	// The document itself takes the new commits, with the copy's signed heads.
-	heads, err := s.core.Heads()
+	heads, err := s.Core.Heads()
 	if err != nil {
 		return err
 	}
-	return d.storeOwn(ctx, m.own, heads)
+	return d.storeOwn(ctx, m.Own, heads)
 }
 
 // recover makes a card's device an owner, and removes the lost one.
@@ -176,7 +177,7 @@ func (m *amending) recover(card commit.Card, o RecoverOptions) (Removal, error) 
 	removal := removalEffect(before, m.core.Devices(), x)
 	removal.Commit = m.last
 	removal.Invited = roster.List(removal.Invited).Filter(func(d crdt.Device) bool { return d.Card.Device != card.Device })
-	return removal, cmp.Or(m.rekey(), m.supply())
+	return removal, cmp.Or(m.Rekey(), m.Supply())
 }
 
 // lostOwner returns the key that a recovery by the device me removes, or zero if there is no other owner.
@@ -204,13 +205,14 @@ func lostOwner(r roster.List, me commit.Author, o RecoverOptions) (commit.Author
 
 // storeOwn adds commits that were made in a copy of the document.
 func (d *privateDoc) storeOwn(ctx context.Context, blocks []block.Block, heads []crdt.Head) error {
-	if err := d.takeTurn(ctx); err != nil {
+	turn, err := d.stored.TakeTurn(ctx)
+	if err != nil {
 		return err
 	}
-	defer d.turn.Unlock()
-	c, err := d.writeInTurn(ctx, func(c *change) error { return c.apply(blocks, heads) })
-	if err == nil && len(c.report.Rejected) > 0 {
-		return c.report.Rejected[0].Err
+	defer turn.End()
+	c, err := turn.Write(ctx, func(c *stored.Change) error { return c.Apply(blocks, heads) })
+	if err == nil && len(c.Report.Rejected) > 0 {
+		return c.Report.Rejected[0].Err
 	}
 	d.syncer.AnnounceSoon()
 	return err

@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -88,7 +89,7 @@ func (d *privateDoc) askMembers(ctx context.Context, signer ed25519.PrivateKey, 
 	r := d.replica
 	for round := 0; round < askRoundsMax && r.Online(); round++ {
 		// Only a member records the keepers' addresses.
-		keepers, err := query(ctx, d.Doc, func(s *state) map[commit.Author][]string { return keep.Addrs(s.core.Amendments()) })
+		keepers, err := stored.Query(ctx, &d.stored, func(s *stored.State) map[commit.Author][]string { return keep.Addrs(s.Core.Amendments()) })
 		if err != nil {
 			return err
 		}

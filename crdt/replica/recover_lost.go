@@ -11,13 +11,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // LostWork returns the work of a lost device that has turned up after its recovery, and is void. Only an owner gets
 // any. [Doc.Reapply] takes it over, and a repeated recovery with a cut rejects it. The index of a workspace adds the
 // edits of all its documents that are here.
 func (d *Doc) LostWork(ctx context.Context) (w crdt.LostWork, err error) {
-	err = d.use(ctx, func(s *state) (err error) { w, err = s.core.LostWork(); return err })
+	err = d.stored.Use(ctx, func(s *stored.State) (err error) { w, err = s.Core.LostWork(); return err })
 	space := d.indexed()
 	if err != nil || space == nil {
 		return w, err
@@ -74,7 +75,7 @@ func (d *Doc) reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 			return err
 		}
 		if checkOwnMembers(m.core) != nil { // they are repeated in the workspace's index
-			return m.supply()
+			return m.Supply()
 		}
 		for _, a := range w.Removals {
 			if o.Key != nil { // its revocations must name an owner
@@ -84,7 +85,7 @@ func (d *Doc) reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 				return err
 			}
 		}
-		return cmp.Or(m.rekey(), m.supply()) // after the removals, since all members get the lost device's keys
+		return cmp.Or(m.Rekey(), m.Supply()) // after the removals, since all members get the lost device's keys
 	}
 
 	if o.Key != nil {
@@ -95,7 +96,7 @@ func (d *Doc) reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 	}
 
 	if err == nil && len(w.Edits) > 0 { // under the key that the removals have made
-		_, err = d.commitGenerated(ctx, func(s *state) error { return s.core.ReapplyEdits() })
+		_, err = d.stored.CommitGenerated(ctx, func(s *stored.State) error { return s.Core.ReapplyEdits() })
 	}
 	if errors.Is(err, crdt.ErrLocked) && o.Key == nil {
 		err = fmt.Errorf("%w; the recovery key opens the lost work: p2pnode doc reapply %s --key-file FILE", err, d.id)
@@ -107,15 +108,15 @@ func (d *Doc) reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 }
 
 // reportLostWork logs that new commits hold lost work. The caller holds the turn.
-func (d *privateDoc) reportLostWork(ctx context.Context, applied []block.Block) {
+func (d *privateDoc) reportLostWork(ctx context.Context, turn stored.Turn, applied []block.Block) {
 	var w crdt.LostWork
-	err := d.useInTurn(ctx, func(s *state) (err error) {
+	err := turn.Use(ctx, func(s *stored.State) (err error) {
 		if slices.ContainsFunc(applied, func(b block.Block) bool {
 			id, _ := commit.IDOf(b.Cid())
-			author, _ := s.core.AuthorOf(id)
-			return s.core.Role(author) == commit.None
+			author, _ := s.Core.AuthorOf(id)
+			return s.Core.Role(author) == commit.None
 		}) {
-			w, err = s.core.LostWork()
+			w, err = s.Core.LostWork()
 		}
 		return err
 	})

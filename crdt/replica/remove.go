@@ -17,13 +17,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // syncFirstTime is how long a call waits for members if it can go on without them, and loses nothing by that.
 const syncFirstTime = 5 * time.Second
 
 // ErrRemoved accompanies [crdt.ErrRole] on a device that was removed from a private document.
-var ErrRemoved = errors.New("this device was removed from the document")
+var ErrRemoved = stored.ErrRemoved
 
 var errRemovedBefore = fmt.Errorf("already removed: %w", crdt.ErrMember)
 
@@ -93,7 +94,7 @@ func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 // prepareCut waits for no commits, since a cut voids all that this node lacks on purpose.
 func (d *Doc) prepareCut(ctx context.Context, x departure) (shortfall, error) {
 	synced := d.syncBriefly(ctx)
-	leaving, err := query(ctx, d, func(s *state) roster.List { return x.atStake(s.core, d.replica.author) })
+	leaving, err := stored.Query(ctx, &d.stored, func(s *stored.State) roster.List { return x.atStake(s.Core, d.replica.author) })
 	if len(leaving) > 0 {
 		salvaging, cancel := catchup.Within(ctx, salvageTime)
 		defer cancel()
@@ -147,7 +148,7 @@ func removalEffect(before, after roster.List, x crdt.Removal) Removal {
 // syncBriefly syncs with the members that answer in time, and reports whether Sync has succeeded. The caller goes on
 // in any case.
 func (d *Doc) syncBriefly(ctx context.Context) bool {
-	if d.alive() != nil || !d.Private() || !d.replica.Online() {
+	if d.stored.Alive() != nil || !d.Private() || !d.replica.Online() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
@@ -159,36 +160,23 @@ func (d *Doc) syncBriefly(ctx context.Context) bool {
 	return err == nil
 }
 
-// checkRemoved fails once a member has proven this device's removal. The local copy still shows the role, but this
-// device's commits reach no member.
-func (d *Doc) checkRemoved() error {
-	if _, removed := d.Removed(); removed {
-		return d.removedError(fmt.Errorf("document %s: %w", d.id, crdt.ErrRole))
-	}
-	return nil
-}
-
-func (d *Doc) removedError(err error) error {
-	return fmt.Errorf("%w: %w; ask a manager for a new invitation, or copy what is readable: p2pnode doc fork --private %s NEW", err, ErrRemoved, d.id)
-}
-
-// explain tells a keeper, a member without a key, a removed device and a stranger apart.
-func (d *privateDoc) explain(ctx context.Context, err error) error {
+// Explain tells a keeper, a member without a key, a removed device and a stranger apart.
+func (d *privateDoc) Explain(ctx context.Context, err error) error {
 	if errors.Is(err, ErrRemoved) {
 		return err
 	}
 	me := d.replica.author
-	explained, unread := query(ctx, d.Doc, func(s *state) error {
-		m, member := roster.Of(s.core).Find(me)
+	explained, unread := stored.Query(ctx, &d.stored, func(s *stored.State) error {
+		m, member := roster.Of(s.Core).Find(me)
 		switch {
 		case m.Keeper:
 			return fmt.Errorf("%w: this device is a keeper, which stores the document but has no key", err)
 		case member && errors.Is(err, crdt.ErrLocked):
-			return fmt.Errorf("%w: %d commits cannot be read yet; sync with a member who can write, and try again", err, s.core.Locked())
+			return fmt.Errorf("%w: %d commits cannot be read yet; sync with a member who can write, and try again", err, s.Core.Locked())
 		case member:
 			return err
-		case roster.Everyone(s.core).Has(me):
-			return d.removedError(err)
+		case roster.Everyone(s.Core).Has(me):
+			return d.stored.RemovedError(err)
 		}
 		return fmt.Errorf("%w: this device is not a member; send a manager its contact card: p2pnode card", err)
 	})
@@ -205,7 +193,7 @@ const salvageTime = 30 * time.Second
 // salvage fetches the attachments that a removal would orphan; for an index, those of all its documents too.
 func (d *Doc) salvage(ctx context.Context, leaving roster.List, cut ...commit.ID) {
 	r := d.replica
-	members, _ := query(ctx, d, func(s *state) roster.List { return roster.Of(s.core) }) // the removal reports any error
+	members, _ := stored.Query(ctx, &d.stored, func(s *stored.State) roster.List { return roster.Of(s.Core) }) // the removal reports any error
 	if !r.Online() || len(members.Connected(r.o.Host)) == 0 {
 		return
 	}
@@ -244,7 +232,7 @@ func (d *Doc) fetchOrphans(ctx context.Context, staying roster.List, cut ...comm
 // added, the smallest first. A cut names an earlier version of the content.
 func (d *Doc) orphans(ctx context.Context, members roster.List, cut ...commit.ID) []commit.Blob {
 	store := d.replica.o.Keep.Attachments
-	roots, err := d.Attachments(ctx)
+	roots, err := d.stored.Attachments(ctx)
 	listsNone := err == nil && len(roots) == 0
 	if store == nil || listsNone {
 		return nil
@@ -254,7 +242,7 @@ func (d *Doc) orphans(ctx context.Context, members roster.List, cut ...commit.ID
 	blobs := make(map[cid.Cid]commit.Blob)
 	content, _ := d.View(ctx) // the removal reports any error
 	if len(cut) > 0 {
-		if past, err := d.At(ctx, cut...); err == nil {
+		if past, err := d.stored.At(ctx, cut...); err == nil {
 			content = past.View()
 		}
 	}
@@ -264,7 +252,7 @@ func (d *Doc) orphans(ctx context.Context, members roster.List, cut ...commit.ID
 	// The first commit that lists a root has added it. If its author is one of the members, the attachment is no
 	// orphan.
 	unseen := maps.Clone(blobs) // a later commit that lists a root has only copied the value
-	for c, err := range d.Log(ctx) {
+	for c, err := range d.stored.Log(ctx) {
 		if err != nil || len(unseen) == 0 {
 			break
 		}
@@ -303,8 +291,5 @@ func collectBlobs(blobs map[cid.Cid]commit.Blob, v any) {
 // device. The document then shows its last state before the removal, and later edits reach no member. A new invitation
 // ends that.
 func (d *Doc) Removed() (by commit.Author, ok bool) {
-	if d.alive() != nil {
-		return by, false
-	}
-	return d.version.removedBy()
+	return d.stored.Removed()
 }

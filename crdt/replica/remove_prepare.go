@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
@@ -74,7 +75,7 @@ type shortfall struct {
 
 // prepareDeparture is Replica.prepareDeparture for one document of any kind.
 func (d *Doc) prepareDeparture(ctx context.Context, x departure) (short shortfall, err error) {
-	err = d.whileOpen(ctx, func(ctx context.Context) (err error) {
+	err = d.stored.WhileOpen(ctx, func(ctx context.Context) (err error) {
 		p, ok := d.asPrivate()
 		if !ok || d.findWorkspace(ctx) != nil { // the revocation is refused
 			return nil
@@ -102,7 +103,7 @@ func (r *Replica) prepareDeparture(ctx context.Context, x departure, roots ...*p
 	// Only now are the roles and the lists of documents up to date.
 	affected := make(map[*privateDoc]roster.List)
 	for _, d := range roots {
-		leaving, _ := query(ctx, d.Doc, func(s *state) roster.List { return x.atStake(s.core, r.author) }) // the revocation reports any error
+		leaving, _ := stored.Query(ctx, &d.stored, func(s *stored.State) roster.List { return x.atStake(s.Core, r.author) }) // the revocation reports any error
 		if len(leaving) == 0 {
 			continue
 		}
@@ -143,7 +144,7 @@ func (r *Replica) prepareDeparture(ctx context.Context, x departure, roots ...*p
 
 // locksWorkOf reports whether commits of these devices wait for a key. A revocation cannot follow those, and so voids them.
 func (d *privateDoc) locksWorkOf(ctx context.Context, devices roster.List) bool {
-	locks, _ := query(ctx, d.Doc, func(s *state) bool { return workspace.LocksWork(s.core, devices) }) // a damaged document gets no revocation
+	locks, _ := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return workspace.LocksWork(s.Core, devices) }) // a damaged document gets no revocation
 	return locks
 }
 
@@ -156,7 +157,7 @@ func (w *Workspace) keepWork(ctx context.Context, leaving roster.List) (locked [
 	}
 	var work []workspace.Work
 	for _, d := range w.present(ctx, l) {
-		more, _ := query(ctx, d.Doc, func(s *state) []workspace.Work { return workspace.WorkOf(s.core, leaving) })
+		more, _ := stored.Query(ctx, &d.stored, func(s *stored.State) []workspace.Work { return workspace.WorkOf(s.Core, leaving) })
 		work = append(work, more...) // a damaged document has none
 		if d.locksWorkOf(ctx, leaving) {
 			locked = append(locked, entryOf(l, d.id))

@@ -79,15 +79,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/dropped"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Limits.
@@ -126,27 +124,19 @@ var ErrDamaged = store.ErrDamaged
 type Replica struct {
 	o            Options
 	calls        *lifetime.Lifetime // covers Run, Join, Import and Export, which Close interrupts
-	disk         *lifetime.Lifetime // covers each access to o.Store, which Close ends
+	set          *stored.Set
 	closing      sync.Once
 	author       commit.Author
 	store        *store.Store
-	dropped      dropped.Records
 	log          *slog.Logger
-	clock        atomic.Uint64 // counts uses of documents, to find the least recently used
-	size         atomic.Int64  // estimated bytes of all documents in memory
-	counts       syncer.Counts
 	links        *linked.Device
 	spaces       spaces
 	catchUps     catchup.Progress
 	pulls        chan struct{} // a semaphore for outgoing pulls
 	serves       chan struct{}
 	surveys      chan struct{}
-	evicting     atomic.Bool
 	runs         atomic.Bool
-	docsLock     lock.Mutex // held while the list of documents is written to disk
 	mesh         *meshsync.Mesh
-	changes      changeSignal
-	resident     resident
 	addresses    *addrbook.Book
 	keeperServer *keeper.Server
 	keeperClient *keeper.Client
@@ -158,10 +148,8 @@ type Replica struct {
 	public         publicShelf
 	private        privateShelf
 	names          map[string]*Doc
-	purging        map[commit.ID]struct{} // forgotten documents whose data is still being deleted
-	served         map[peer.ID]int        // the number of requests being answered, by peer
-	closed         chan struct{}
-	tasks          sync.WaitGroup              // goroutines that must end before the store is closed
+	purging        map[commit.ID]struct{}      // forgotten documents whose data is still being deleted
+	served         map[peer.ID]int             // the number of requests being answered, by peer
 	start          func(func(context.Context)) // starts a goroutine that ends with Run; nil unless Run is active
 	startLingering func(func(context.Context)) // the same for one that may outlast the final announcements
 }
@@ -173,25 +161,24 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}
 
-	// Every access to the store passes a gate, so that none happens after Close.
-	disk := new(lifetime.Lifetime)
+	set := stored.NewSet(stored.Options{
+		Datastore: o.Store, Key: o.Key, Window: o.Window, MemorySizeMax: o.MemorySizeMax, Log: o.Logger, OnFault: o.OnFault,
+		Damaged: func(d *stored.Damage) error { return (*DamagedError)(d) },
+	})
 	r := &Replica{
-		calls:    new(lifetime.Lifetime),
-		disk:     disk,
-		o:        o,
-		author:   commit.AuthorOf(o.Key),
-		store:    store.New(store.Gate(o.Store, disk), o.Logger),
-		dropped:  dropped.Records{Store: store.Gate(o.Store, disk)},
-		log:      o.Logger,
-		pulls:    make(chan struct{}, syncer.PullsMax),
-		serves:   make(chan struct{}, servesMax),
-		surveys:  make(chan struct{}, surveysMax),
-		docsLock: lock.New(),
-		docs:     make(map[commit.ID]*Doc),
-		names:    make(map[string]*Doc),
-		purging:  make(map[commit.ID]struct{}),
-		served:   make(map[peer.ID]int),
-		closed:   make(chan struct{}),
+		o:       o,
+		set:     set,
+		calls:   set.Calls,
+		author:  set.Author,
+		store:   set.Store,
+		log:     o.Logger,
+		pulls:   make(chan struct{}, syncer.PullsMax),
+		serves:  make(chan struct{}, servesMax),
+		surveys: make(chan struct{}, surveysMax),
+		docs:    make(map[commit.ID]*Doc),
+		names:   make(map[string]*Doc),
+		purging: make(map[commit.ID]struct{}),
+		served:  make(map[peer.ID]int),
 	}
 	r.public = publicShelf{replica: r, byTopic: make(map[[32]byte]*publicDoc)}
 	r.private = privateShelf{replica: r, byTopic: make(map[[32]byte]*privateDoc)}
@@ -260,43 +247,12 @@ func (r *Replica) Close() error {
 		return fmt.Errorf("close documents: %w", lifetime.ErrZero)
 	}
 	for _, d := range r.allDocs() {
-		if d.editor.Inside() {
+		if d.stored.InUpdate() {
 			return fmt.Errorf("close documents: %w", ErrInUpdate)
 		}
 	}
-	r.closing.Do(r.close)
+	r.closing.Do(func() { r.set.Close(r.mesh.SaveCatalog) })
 	return nil
-}
-
-func (r *Replica) close() {
-	r.calls.Close(ErrClosed) // first, because Run announces its last edits and Join removes its empty document
-	r.mu.Lock()
-	close(r.closed)
-	r.mu.Unlock()
-	r.changes.notify()
-	r.tasks.Wait()
-	// A snapshot only saves time, so Close does not wait long for an Update function that blocks.
-	ctx, cancel := context.WithTimeout(context.Background(), gracePeriod)
-	defer cancel()
-	for _, d := range r.resident.list() {
-		if d.turn.Take(ctx) == nil {
-			d.snapshotBeforeEviction(ctx)
-			d.turn.Unlock()
-		}
-	}
-	r.mesh.SaveCatalog(context.Background())
-	r.disk.Close(ErrClosed)
-}
-
-// spawn runs f in a goroutine that Close waits for. Once Close was called it does nothing, and reports false.
-func (r *Replica) spawn(f func()) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if notify.Closed(r.closed) {
-		return false
-	}
-	r.tasks.Go(f)
-	return true
 }
 
 // Author returns the author of this replica's edits.
@@ -333,14 +289,14 @@ func (r *Replica) Open(ctx context.Context, nameOrID string) (*Doc, error) {
 			return nil, err
 		}
 	}
-	return d, d.awaitFirstCommit(ctx)
+	return d, d.stored.AwaitFirstCommit(ctx)
 }
 
 // find returns the document with a name or ID. For a valid but unknown ID it returns a nil document and that ID.
 func (r *Replica) find(nameOrID string) (*Doc, commit.ID, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := r.alive(); err != nil {
+	if err := r.set.Alive(); err != nil {
 		return nil, commit.ID{}, err
 	}
 	if d := r.names[nameOrID]; d != nil {
@@ -376,7 +332,7 @@ func (r *Replica) allDocs() []*Doc {
 
 // Block returns a commit of any document of version 1. Those of private documents go only to members.
 func (r *Replica) Block(ctx context.Context, c cid.Cid) (block.Block, error) {
-	if err := r.alive(); err != nil {
+	if err := r.set.Alive(); err != nil {
 		return block.Block{}, err
 	}
 	id, ok := commit.IDOf(c)

@@ -4,14 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/crdt/archive"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // RestoreOptions configures [Replica.Restore].
@@ -36,7 +30,7 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 	if from == nil {
 		return nil, errors.New("restore document: the source document is nil")
 	}
-	a, err := from.archive(ctx)
+	a, err := from.stored.Archive(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("restore %s: %w", from.id, err)
 	}
@@ -45,7 +39,7 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 		return nil, err
 	}
 	if !created {
-		_, err = d.absorb(context.WithValue(ctx, blamedPeerKey{}, peer.ID("")), "", b)
+		_, err = d.absorb(stored.BlameArchive(ctx), "", b)
 		d.syncer.AnnounceSoon()
 	}
 	if err == nil {
@@ -57,90 +51,24 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 	return d, nil
 }
 
-// archive returns the result of Export and archive.Read, without encoding it.
-func (d *Doc) archive(ctx context.Context) (*archive.Archive, error) {
-	if err := d.alive(); err != nil {
-		return nil, err
-	}
-	a, blocks := &archive.Archive{Doc: d.id}, newBlockCache(d.replica.store)
-	return a, d.withCopy(ctx, func(core *crdt.Doc) (err error) {
-		if core.Len() == 0 {
-			return ErrEmpty
-		}
-		if core.Compacted() {
-			base, err := core.Origin()
-			if err != nil {
-				return err
-			}
-			a.Base = &base
-		}
-
-		for e, err := range core.Commits() {
-			if err != nil {
-				return err
-			}
-			b, err := blocks.Block(e.ID)
-			if err := errors.Join(err, ctx.Err()); err != nil {
-				return err
-			}
-			a.Blocks = append(a.Blocks, b)
-		}
-
-		if a.Heads, err = core.Heads(); err != nil {
-			return err
-		}
-		checkpoints, err := packer.Checkpoints(ctx, d.replica.store, d.id, core)
-		a.Heads = append(a.Heads, checkpoints...)
-		return err
-	})
-}
-
 // restoreRecords copies a document's records other than its history: dropped commits, rescues and, if o asks for them,
 // tickets.
 func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) error {
-	if err := d.takeTurn(ctx); err != nil { // the turn keeps out Forget, and a ticket that is being redeemed
+	turn, err := d.stored.TakeTurn(ctx) // the turn keeps out Forget, and a ticket that is being redeemed
+	if err != nil {
 		return err
 	}
-	defer d.turn.Unlock()
+	defer turn.End()
 	if o.Cloned && d.Private() {
 		if err := d.replica.store.SetCloned(ctx, d.id); err != nil {
 			return err
 		}
 	}
-	if err := d.replica.dropped.Restore(ctx, d.id, from.replica.dropped); err != nil {
+	if err := d.replica.set.Dropped.Restore(ctx, d.id, from.replica.set.Dropped); err != nil {
 		return err
 	}
-	if err := d.restoreRescues(ctx, from); err != nil || !o.Tickets {
+	if err := turn.RestoreRescues(ctx, &from.stored); err != nil || !o.Tickets {
 		return err
 	}
 	return d.version.restoreTickets(ctx, from.replica.store)
-}
-
-// restoreRescues copies the unforked rescues that are not here. The caller holds the turn.
-func (d *Doc) restoreRescues(ctx context.Context, from *Doc) error {
-	saved, err := from.replica.store.Rescues(ctx, d.id)
-	if err != nil {
-		return err
-	}
-	for _, s := range saved {
-		here, err := d.replica.store.Rescues(ctx, d.id)
-		if err != nil {
-			return err
-		}
-		if s.Forked || slices.ContainsFunc(here, func(r store.Rescue) bool { return isOf(r, store.IDs(s.Heads)) }) {
-			continue
-		}
-		slot, ok := freeSlot(here, store.RescuesMax)
-		if !ok {
-			return fmt.Errorf("the document already has %d saved versions: fork some, and restore again", store.RescuesMax)
-		}
-		snapshot, err := from.replica.store.RescueSnapshot(ctx, d.id, s)
-		if err == nil {
-			err = d.replica.store.PutRescue(ctx, d.id, store.Rescue{Slot: slot, Heads: s.Heads}, snapshot)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -167,7 +167,7 @@ func (r *Replica) SetOnline(online bool) { r.setOffline(netswitch.Chosen, !onlin
 func (r *Replica) SetPaused(paused bool) { r.setOffline(netswitch.Paused, paused) }
 
 func (r *Replica) setOffline(cause netswitch.Cause, holds bool) {
-	if r.alive() != nil || !r.online.Set(cause, holds) {
+	if r.set.Alive() != nil || !r.online.Set(cause, holds) {
 		return
 	}
 	r.mesh.Restart()

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
@@ -91,24 +92,25 @@ type pullPlan struct {
 
 // plan chooses the commits to send to a peer that has named these landmarks.
 func (d *Doc) plan(ctx context.Context, have []commit.ID) (p pullPlan, err error) {
-	look := func(s *state) (err error) {
-		p = pullPlan{tip: s.tip, count: uint64(s.core.Recent()), missing: s.core.Since(store.IDs(s.tip.Heads), have)}
-		p.peerAhead = slices.ContainsFunc(have, func(id commit.ID) bool { return !s.core.Has(id) })
-		if s.core.Compacted() && !slices.ContainsFunc(have, s.core.Has) {
+	look := func(s *stored.State) (err error) {
+		p = pullPlan{tip: s.Tip, count: uint64(s.Core.Recent()), missing: s.Core.Since(store.IDs(s.Tip.Heads), have)}
+		p.peerAhead = slices.ContainsFunc(have, func(id commit.ID) bool { return !s.Core.Has(id) })
+		if s.Core.Compacted() && !slices.ContainsFunc(have, s.Core.Has) {
 			p.base = new(crdt.Base)
-			*p.base, err = s.core.Origin()
+			*p.base, err = s.Core.Origin()
 		}
 		return err
 	}
-	if err := d.use(ctx, look); err != nil || p.base == nil {
+	if err := d.stored.Use(ctx, look); err != nil || p.base == nil {
 		return p, err
 	}
 	// While Compact writes, the base is in memory before the commits that prove it are on disk.
-	if err := d.takeTurn(ctx); err != nil {
+	turn, err := d.stored.TakeTurn(ctx)
+	if err != nil {
 		return p, err
 	}
-	defer d.turn.Unlock()
-	err = d.useInTurn(ctx, look)
+	defer turn.End()
+	err = turn.Use(ctx, look)
 	return p, err
 }
 
@@ -152,7 +154,7 @@ func (d *Doc) send(ctx context.Context, st *stream.Stream, to peer.ID, req wire.
 
 // liveHeads returns those heads that are still part of the document.
 func (d *Doc) liveHeads(ctx context.Context, heads []crdt.Head) ([]crdt.Head, error) {
-	return query(ctx, d, func(s *state) []crdt.Head {
-		return slices.DeleteFunc(slices.Clone(heads), func(h crdt.Head) bool { return !s.core.Has(h.ID) })
+	return stored.Query(ctx, &d.stored, func(s *stored.State) []crdt.Head {
+		return slices.DeleteFunc(slices.Clone(heads), func(h crdt.Head) bool { return !s.Core.Has(h.ID) })
 	})
 }

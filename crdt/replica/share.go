@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // Invite grants author a role and returns a ticket that locates the document. Demoting the last
@@ -16,7 +17,7 @@ import (
 // A private document needs more than the author's key, so there Invite only changes the role of a member's device: use
 // InviteCard.
 func (d *Doc) Invite(ctx context.Context, author commit.Author, role commit.Role) (Ticket, error) {
-	if err := d.alive(); err != nil {
+	if err := d.stored.Alive(); err != nil {
 		return Ticket{}, err
 	}
 	return d.version.invite(ctx, author, role)
@@ -29,7 +30,7 @@ func (d *Doc) Invite(ctx context.Context, author commit.Author, role commit.Role
 // Every ticket of a private document is redeemed, one for Read too, and only a manager issues it. An owner may grant
 // Owner. Any removal or demotion that this node hears of cancels the ticket.
 func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
-	if err := d.alive(); err != nil {
+	if err := d.stored.Alive(); err != nil {
 		return Ticket{}, err
 	}
 	return d.version.share(ctx, role)
@@ -49,10 +50,11 @@ func (r *Replica) Withdraw(ctx context.Context, t Ticket) error {
 }
 
 func (d *Doc) withdraw(ctx context.Context, secret *[32]byte) error {
-	if err := d.takeTurn(ctx); err != nil { // excludes a redemption
+	turn, err := d.stored.TakeTurn(ctx) // excludes a redemption
+	if err != nil {
 		return err
 	}
-	defer d.turn.Unlock()
+	defer turn.End()
 	if secret == nil {
 		return fmt.Errorf("%w: it only locates the document; remove the member instead", ErrRedeemed)
 	}
@@ -70,9 +72,9 @@ func (d *Doc) withdraw(ctx context.Context, secret *[32]byte) error {
 }
 
 func (d *Doc) putOffer(ctx context.Context, o store.Offer) error {
-	d.replica.docsLock.Lock() // held across I/O, so that nothing is written for a forgotten document
-	defer d.replica.docsLock.Unlock()
-	if d.forgotten() {
+	d.replica.set.ListLock.Lock() // held across I/O, so that nothing is written for a forgotten document
+	defer d.replica.set.ListLock.Unlock()
+	if d.stored.Forgotten() {
 		return fmt.Errorf("share %s: %w", d.id, ErrUnknown)
 	}
 	return d.replica.store.PutOffer(context.WithoutCancel(ctx), d.id, o)
@@ -83,11 +85,12 @@ var errHasRole = errors.New("the role is already granted")
 
 // claimOffer checks that a ticket is valid for an author, and calls grant while it holds the turn. grant writes the
 // offer together with its commit, or returns errHasRole; used means that the author has claimed the ticket before.
-func (d *Doc) claimOffer(ctx context.Context, author commit.Author, secret [32]byte, grant func(o *store.Offer, used bool) error) error {
-	if err := d.takeTurn(ctx); err != nil {
+func (d *Doc) claimOffer(ctx context.Context, author commit.Author, secret [32]byte, grant func(turn stored.Turn, o *store.Offer, used bool) error) error {
+	turn, err := d.stored.TakeTurn(ctx)
+	if err != nil {
 		return err
 	}
-	defer d.turn.Unlock()
+	defer turn.End()
 	o, err := d.replica.store.Offer(ctx, d.id, secret)
 	if err != nil {
 		return err
@@ -98,7 +101,7 @@ func (d *Doc) claimOffer(ctx context.Context, author commit.Author, secret [32]b
 		return ErrRedeemed
 	}
 	o.RedeemedBy = &author
-	if err := grant(&o, used); !errors.Is(err, errHasRole) {
+	if err := grant(turn, &o, used); !errors.Is(err, errHasRole) {
 		return err
 	}
 	if used {

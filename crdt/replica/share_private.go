@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
@@ -31,7 +32,7 @@ var errCancelled = fmt.Errorf("%w: the removal of a member has cancelled it", Er
 
 // invite only changes the role of a member's device, since a new one needs its contact card.
 func (d *privateDoc) invite(ctx context.Context, device commit.Author, role commit.Role) (Ticket, error) {
-	members, err := d.Devices(ctx)
+	members, err := d.stored.Devices(ctx)
 	if err != nil {
 		return Ticket{}, err
 	}
@@ -54,7 +55,7 @@ func (d *privateDoc) issue(ctx context.Context, role commit.Role, life time.Dura
 	if d.replica.o.Host == nil {
 		return Ticket{}, fmt.Errorf("share %s: %w", d.id, ErrOffline)
 	}
-	if err := d.checkRemoved(); err != nil {
+	if err := d.stored.CheckRemoved(); err != nil {
 		return Ticket{}, err
 	}
 
@@ -62,15 +63,15 @@ func (d *privateDoc) issue(ctx context.Context, role commit.Role, life time.Dura
 	o := store.Offer{Role: role, Expires: time.Now().Add(life)}
 	rand.Read(o.Secret[:]) // it never fails
 	var mine commit.Role
-	err := d.use(ctx, func(s *state) error {
-		mine, o.Revocations = s.core.Role(d.replica.author), roster.Revocations(s.core)
-		return checkOwnMembers(s.core)
+	err := d.stored.Use(ctx, func(s *stored.State) error {
+		mine, o.Revocations = s.Core.Role(d.replica.author), roster.Revocations(s.Core)
+		return checkOwnMembers(s.Core)
 	})
 	if err != nil {
 		return Ticket{}, err
 	}
 	if mine < max(role, commit.Manage) {
-		return Ticket{}, d.explainRole(ctx, fmt.Errorf("share %s: only a manager invites, and only an owner invites owners: %w", d.id, crdt.ErrRole))
+		return Ticket{}, d.stored.ExplainRole(ctx, fmt.Errorf("share %s: only a manager invites, and only an owner invites owners: %w", d.id, crdt.ErrRole))
 	}
 
 	t, err := d.privateTicket(ctx, commit.Author{}, &o.Secret)
@@ -91,7 +92,7 @@ func (d *Doc) privateTicket(ctx context.Context, invitee commit.Author, secret *
 	if h := r.o.Host; h != nil {
 		t.Peer.Addrs = ticket.Choose(h.Addrs(), ticket.Preference{Default: ticket.DefaultIPs(), Local: ticket.LocalIPs()})
 	}
-	if t.Heads, err = query(ctx, d, func(s *state) []commit.ID { return s.core.LatestAmendments() }); err != nil {
+	if t.Heads, err = stored.Query(ctx, &d.stored, func(s *stored.State) []commit.ID { return s.Core.LatestAmendments() }); err != nil {
 		return Ticket{}, err
 	}
 	if t.Others, err = d.suppliers(ctx, invitee); err != nil {
@@ -108,7 +109,7 @@ func (d *Doc) suppliers(ctx context.Context, invitee commit.Author) ([]peer.Addr
 	if err != nil {
 		return nil, err
 	}
-	members, err := d.Devices(ctx)
+	members, err := d.stored.Devices(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -170,8 +171,8 @@ func (d *privateDoc) redeemCard(ctx context.Context, st *stream.Stream, from pee
 
 // claimCard grants a card's device the role of a ticket, which is marked as used in the same write.
 func (d *privateDoc) claimCard(ctx context.Context, card commit.Card, secret [32]byte) error {
-	return d.claimOffer(ctx, card.Device, secret, func(o *store.Offer, used bool) error {
-		_, err := d.changeMembersInTurn(ctx, func(m *amending) error {
+	return d.claimOffer(ctx, card.Device, secret, func(turn stored.Turn, o *store.Offer, used bool) error {
+		_, err := d.changeMembersInTurn(ctx, turn, func(m *amending) error {
 			members := roster.Of(m.core)
 			old, known := members.Filter(roster.IsPersonal).Find(card.Device)
 			switch {
@@ -190,7 +191,7 @@ func (d *privateDoc) claimCard(ctx context.Context, card commit.Card, secret [32
 			}
 			err := m.grant(commit.Grant{Card: card, Role: o.Role})
 			if err == nil {
-				m.offer = o
+				m.Offer = o
 			}
 			return err
 		})

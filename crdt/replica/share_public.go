@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
@@ -22,7 +23,7 @@ import (
 func (d *publicDoc) invite(ctx context.Context, author commit.Author, role commit.Role) (Ticket, error) {
 	t, err := d.ticket(nil) // before the grant, so that an error means that no role was granted
 	if err == nil {
-		_, err = d.Update(ctx, func(tx *crdt.Tx) error { tx.Grant(author, role); return nil })
+		_, err = d.stored.Update(ctx, func(tx *crdt.Tx) error { tx.Grant(author, role); return nil })
 	}
 	if err != nil {
 		return Ticket{}, err
@@ -40,7 +41,7 @@ func (d *publicDoc) share(ctx context.Context, role commit.Role) (Ticket, error)
 
 	// A ticket that grants a role has a secret. The offer is stored before the ticket is returned, so every ticket can
 	// be redeemed.
-	mine, err := d.Role(ctx, d.replica.author)
+	mine, err := d.stored.Role(ctx, d.replica.author)
 	if err != nil {
 		return Ticket{}, err
 	}
@@ -61,7 +62,7 @@ func (d *publicDoc) share(ctx context.Context, role commit.Role) (Ticket, error)
 }
 
 func (d *publicDoc) ticket(secret *[32]byte) (Ticket, error) {
-	if err := d.alive(); err != nil {
+	if err := d.stored.Alive(); err != nil {
 		return Ticket{}, err
 	}
 	h := d.replica.o.Host
@@ -97,15 +98,15 @@ func (d *publicDoc) redeem(ctx context.Context, st *stream.Stream, from peer.ID,
 // the commit that grants the role. Its user may claim it again and succeeds while they have the
 // role, but it does not restore a role that was revoked.
 func (d *publicDoc) claim(ctx context.Context, author commit.Author, secret [32]byte) error {
-	err := d.claimOffer(ctx, author, secret, func(o *store.Offer, used bool) error {
-		_, err := d.commitEdit(ctx, o, func(s *state) error {
+	err := d.claimOffer(ctx, author, secret, func(turn stored.Turn, o *store.Offer, used bool) error {
+		_, err := turn.CommitEdit(ctx, o, func(s *stored.State) error {
 			switch {
-			case s.core.Role(author) >= o.Role:
+			case s.Core.Role(author) >= o.Role:
 				return errHasRole
 			case used:
 				return ErrRedeemed
 			}
-			return s.core.Update(func(tx *crdt.Tx) error { tx.Grant(author, o.Role); return nil })
+			return s.Core.Update(func(tx *crdt.Tx) error { tx.Grant(author, o.Role); return nil })
 		})
 		return err
 	})
@@ -116,15 +117,15 @@ func (d *publicDoc) claim(ctx context.Context, author commit.Author, secret [32]
 }
 
 // changeMembersInTurn refuses, since the roles of version 1 are edits, not amendments.
-func (d *publicDoc) changeMembersInTurn(context.Context, func(*amending) error) (commit.ID, error) {
+func (d *publicDoc) changeMembersInTurn(context.Context, stored.Turn, func(*amending) error) (commit.ID, error) {
 	return commit.ID{}, fmt.Errorf("change members of %s: the document is not private: %w", d.id, crdt.ErrVersion)
 }
 
-// removedBy knows of no removal: a former member still syncs, and finds its role in the document.
-func (d *publicDoc) removedBy() (commit.Author, bool) { return commit.Author{}, false }
+// RemovedBy knows of no removal: a former member still syncs, and finds its role in the document.
+func (d *publicDoc) RemovedBy() (commit.Author, bool) { return commit.Author{}, false }
 
-// explain names the state of a held ticket, or else the way to recover from a removal.
-func (d *publicDoc) explain(ctx context.Context, err error) error {
+// Explain names the state of a held ticket, or else the way to recover from a removal.
+func (d *publicDoc) Explain(ctx context.Context, err error) error {
 	if !errors.Is(err, crdt.ErrRole) {
 		return err
 	}
@@ -139,12 +140,12 @@ func (d *publicDoc) explain(ctx context.Context, err error) error {
 
 // explainRemoval adds a remedy to a crdt.ErrRole.
 func (d *publicDoc) explainRemoval(ctx context.Context, err error) error {
-	if versions, _ := d.Recoverable(ctx); len(versions) > 0 { // if this fails, err is still correct without the detail
-		return fmt.Errorf("%w; Doc.Fork recovers the work from before the removal: %s", err, d.forkCommand(versions[len(versions)-1]))
+	if versions, _ := d.stored.Recoverable(ctx); len(versions) > 0 { // if this fails, err is still correct without the detail
+		return fmt.Errorf("%w; Doc.Fork recovers the work from before the removal: %s", err, d.stored.ForkCommand(versions[len(versions)-1]))
 	}
 	members, _ := d.Members(ctx)
 	if len(members) > 0 && !slices.ContainsFunc(members, func(m Member) bool { return m.Role == commit.Manage }) {
-		return fmt.Errorf("%w; the document has no manager left, Doc.Fork makes a copy that this node manages: %s", err, d.forkCommand(nil))
+		return fmt.Errorf("%w; the document has no manager left, Doc.Fork makes a copy that this node manages: %s", err, d.stored.ForkCommand(nil))
 	}
 	return err
 }

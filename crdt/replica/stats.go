@@ -19,7 +19,10 @@ type Stats struct {
 
 // Stats returns the counters, even after Close.
 func (r *Replica) Stats() Stats {
-	c := &r.counts
+	if r.set == nil { // a zero Replica
+		return Stats{}
+	}
+	c := &r.set.Counts
 	s := Stats{
 		Announced: c.Announced.Load(), Heard: c.Heard.Load(), Forged: c.Forged.Load(),
 		Pulled: c.Pulled.Load(), Failed: c.Failed.Load(), Surveyed: c.Surveyed.Load(), Served: c.Served.Load(), BytesIn: c.Bytes.Load(),
@@ -27,6 +30,6 @@ func (r *Replica) Stats() Stats {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s.Docs, s.MemorySize = len(r.docs), r.size.Load()
+	s.Docs, s.MemorySize = len(r.docs), r.set.MemorySize()
 	return s
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
@@ -18,8 +19,8 @@ const (
 )
 
 // supplySoon schedules supplyKeys if a reader lacks a key that this node has. mu is held.
-func (d *privateDoc) supplySoon(s *state) {
-	if !s.core.Owes() {
+func (d *privateDoc) supplySoon(s *stored.State) {
+	if !s.Core.Owes() {
 		d.mesh.SetOwing(false)
 		return
 	}
@@ -28,7 +29,7 @@ func (d *privateDoc) supplySoon(s *state) {
 		return
 	}
 	writers := 0
-	for _, m := range s.core.Devices() {
+	for _, m := range s.Core.Devices() {
 		if m.Role >= commit.Write {
 			writers++
 		}
@@ -40,7 +41,7 @@ func (d *privateDoc) supplySoon(s *state) {
 		if !due {
 			return
 		}
-		if err := d.supplyKeys(ctx); err != nil && ctx.Err() == nil && !d.forgotten() {
+		if err := d.supplyKeys(ctx); err != nil && ctx.Err() == nil && !d.stored.Forgotten() {
 			d.replica.log.Info("send keys of document", "doc", d.id, "err", err)
 		}
 	})
@@ -51,8 +52,8 @@ func (d *privateDoc) supplySoon(s *state) {
 
 // supplyKeys wraps keys for the readers that lack them, as a concurrent invitation or removal may leave them.
 func (d *privateDoc) supplyKeys(ctx context.Context) error {
-	if owes, err := query(ctx, d.Doc, func(s *state) bool { return s.core.Owes() }); err != nil || !owes {
+	if owes, err := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return s.Core.Owes() }); err != nil || !owes {
 		return err
 	}
-	return d.write(ctx, func(c *change) error { return cmp.Or(c.mergeHeads(), c.supply()) })
+	return d.stored.Write(ctx, func(c *stored.Change) error { return cmp.Or(c.MergeHeads(), c.Supply()) })
 }

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"crypto/ed25519"
-	"errors"
 	"io"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -11,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -57,8 +57,6 @@ type upkeep interface {
 	shelve()
 	// unshelve undoes that for a document that is being forgotten. The replica's mu is not held.
 	unshelve()
-	// noteLog hears of a state that was just loaded or written. mu is held.
-	noteLog(*state)
 	// noteChange hears that the document was created or written.
 	noteChange()
 }
@@ -67,10 +65,6 @@ type upkeep interface {
 type transport interface {
 	// sendRequest encodes and sends a request that has its topic and proof: see Doc.request.
 	sendRequest(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error)
-	// charge fails if a quota has no room for this many bytes from a peer. A size of 0 asks whether a pull is worthwhile.
-	charge(from peer.ID, size uint64) error
-	// noteReceived hears of a stored change that has applied commits made elsewhere. The caller holds the turn.
-	noteReceived(ctx context.Context, from peer.ID, c *change)
 }
 
 // joining redeems this device's ticket.
@@ -92,11 +86,7 @@ type membership interface {
 	// share implements Doc.Share.
 	share(context.Context, commit.Role) (Ticket, error)
 	// changeMembersInTurn is Doc.changeMembers for a caller that holds the turn.
-	changeMembersInTurn(ctx context.Context, f func(*amending) error) (commit.ID, error)
-	// removedBy implements Doc.Removed.
-	removedBy() (by commit.Author, ok bool)
-	// explain adds the likely cause and a remedy to a crdt.ErrRole or crdt.ErrLocked.
-	explain(ctx context.Context, err error) error
+	changeMembersInTurn(ctx context.Context, turn stored.Turn, f func(*amending) error) (commit.ID, error)
 }
 
 // compaction drops old history, and reconciles histories that start at different horizons.
@@ -104,13 +94,9 @@ type compaction interface {
 	// compact advances the horizon and cuts the log. now skips any wait: see Doc.CompactNow.
 	compact(ctx context.Context, now bool) (Compaction, error)
 	// absorbInTurn is Doc.absorb for a candidate with the history h. The caller holds the turn.
-	absorbInTurn(ctx context.Context, from peer.ID, b *candidate, h store.History) (applied int, err error)
-	// disputes reports whether a base may come from a manager that was removed.
-	disputes(core *crdt.Doc, base *crdt.Base) bool
+	absorbInTurn(ctx context.Context, turn stored.Turn, from peer.ID, b *candidate, h store.History) (applied int, err error)
 	// strands reports whether one of a peer's heads needs history that was compacted here, and must be fetched again.
 	strands(core *crdt.Doc, heads []crdt.Head) bool
-	// repairLog repairs the log after an interrupted absorbInTurn. It runs before the log that ends at t is applied.
-	repairLog(ctx context.Context, t store.Tip) error
 }
 
 // asPrivate returns the document as one of version 2, if it is one.
@@ -123,12 +109,4 @@ func (d *Doc) asPrivate() (p *privateDoc, ok bool) {
 func (d *Doc) Private() bool {
 	_, ok := d.asPrivate()
 	return ok
-}
-
-// explainRole adds the likely cause and a remedy to an error for lack of a role or a key.
-func (d *Doc) explainRole(ctx context.Context, err error) error {
-	if !errors.Is(err, crdt.ErrRole) && !errors.Is(err, crdt.ErrLocked) {
-		return err
-	}
-	return d.version.explain(ctx, err)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
@@ -42,7 +43,7 @@ type Workspace struct {
 // CreateWorkspace creates a workspace, which this device owns. The name is local, like a document's, and may be "".
 // Removing a member who has created a document takes the recovery key.
 func (r *Replica) CreateWorkspace(ctx context.Context, name string, o PrivateOptions) (*Workspace, error) {
-	if err := r.alive(); err != nil {
+	if err := r.set.Alive(); err != nil {
 		return nil, err
 	}
 	b, head, err := workspace.CreateIndex(r.o.Key, r.privateGenesis(o))
@@ -67,7 +68,7 @@ func (r *Replica) Workspace(ctx context.Context, nameOrID string) (*Workspace, e
 	d, _, err := r.find(nameOrID)
 	switch {
 	case d != nil:
-		err = cmp.Or(ctx.Err(), d.touch(ctx))
+		err = cmp.Or(ctx.Err(), d.stored.Touch(ctx))
 	case err == nil, errors.Is(err, ErrUnknown):
 		err = ErrUnknown
 	}
@@ -83,7 +84,7 @@ func (r *Replica) Workspace(ctx context.Context, nameOrID string) (*Workspace, e
 
 // Workspaces returns the workspaces of this device, sorted by name and ID, without those that it only keeps.
 func (r *Replica) Workspaces(ctx context.Context) (list []*Workspace, _ error) {
-	if err := r.alive(); err != nil {
+	if err := r.set.Alive(); err != nil {
 		return nil, err
 	}
 	for _, d := range r.private.only(r.Docs()) {
@@ -110,7 +111,7 @@ func (w *Workspace) Index() *Doc {
 // call runs f with the listing as a call that Close cancels, and names the action in its error.
 func (w *Workspace) call(ctx context.Context, action string, f func(context.Context, *workspace.Listing) error) error {
 	index := w.Index()
-	err := index.whileOpen(ctx, func(ctx context.Context) error {
+	err := index.stored.WhileOpen(ctx, func(ctx context.Context) error {
 		l, err := w.listing(ctx)
 		if err := cmp.Or(ctx.Err(), err); err != nil {
 			return err
@@ -125,14 +126,14 @@ func (w *Workspace) call(ctx context.Context, action string, f func(context.Cont
 
 // listing returns the content of the index.
 func (w *Workspace) listing(ctx context.Context) (*workspace.Listing, error) {
-	return query(ctx, w.index.Doc, (*state).listing)
+	return stored.Query(ctx, &w.index.stored, listingOf)
 }
 
-func (s *state) listing() *workspace.Listing {
-	if s.inSpace.listing == nil {
-		s.inSpace.listing = workspace.ListingOf(s.core)
+func listingOf(s *stored.State) *workspace.Listing {
+	if inSpace(s).listing == nil {
+		inSpace(s).listing = workspace.ListingOf(s.Core)
 	}
-	return s.inSpace.listing
+	return inSpace(s).listing
 }
 
 // WorkspaceDoc names a document of a workspace.
@@ -187,7 +188,7 @@ func (w *Workspace) Create(ctx context.Context, name string) (d *Doc, err error)
 			return errors.Join(err, r.forget(ctx, d))
 		}
 		defer w.space.announce(id)
-		return d.touch(ctx)
+		return d.stored.Touch(ctx)
 	})
 	if err != nil {
 		return nil, err
@@ -217,7 +218,7 @@ func (w *Workspace) withName(ctx context.Context, action, name string, f func(co
 		}
 		defer w.space.naming.Unlock()
 		l, err := w.listing(ctx)
-		if err := cmp.Or(err, checkName(name), w.index.checkRemoved()); err != nil {
+		if err := cmp.Or(err, checkName(name), w.index.stored.CheckRemoved()); err != nil {
 			return err
 		}
 		if !utf8.ValidString(name) {
@@ -234,10 +235,10 @@ func (w *Workspace) list(ctx context.Context, id commit.ID, name string) error {
 	return w.editIndex(ctx, func(tx *crdt.Tx) { workspace.List(tx, id, name) })
 }
 
-// editIndex makes an edit that state.asUser would refuse.
+// editIndex makes an edit that state.AsUser would refuse.
 func (w *Workspace) editIndex(ctx context.Context, f func(*crdt.Tx)) error {
-	_, err := w.index.transact(ctx, "", func(s *state) error {
-		return s.core.Transact(func(tx *crdt.Tx) error { f(tx); return nil })
+	_, err := w.index.stored.Edit(ctx, "", func(s *stored.State) error {
+		return s.Core.Transact(func(tx *crdt.Tx) error { f(tx); return nil })
 	})
 	return err
 }
@@ -331,7 +332,7 @@ func (w *Workspace) Unlist(ctx context.Context, nameOrID string) error {
 // the list or of the members, and comes once at the start. A slow consumer gets a document once for several changes.
 func (w *Workspace) Watch(ctx context.Context) iter.Seq2[WorkspaceDoc, error] {
 	return func(yield func(WorkspaceDoc, error) bool) {
-		if err := w.Index().alive(); err != nil {
+		if err := w.Index().stored.Alive(); err != nil {
 			yield(WorkspaceDoc{}, err)
 			return
 		}
@@ -356,8 +357,8 @@ func (w *Workspace) Watch(ctx context.Context) iter.Seq2[WorkspaceDoc, error] {
 			select {
 			case <-wake:
 			case <-ctx.Done():
-			case <-w.index.gone:
-			case <-w.index.replica.closed:
+			case <-w.index.stored.Gone():
+			case <-w.index.replica.set.Closed():
 			}
 		}
 	}
@@ -408,7 +409,7 @@ func (w *Workspace) loadUnlisted(ctx context.Context) {
 	r := w.index.replica
 	for _, d := range r.private.only(r.Docs()) {
 		if d.related() == nil && d.findWorkspace(ctx) != nil {
-			_ = d.touch(ctx) // a damaged document has reported itself
+			_ = d.stored.Touch(ctx) // a damaged document has reported itself
 		}
 	}
 	w.space.searched.Store(ctx.Err() == nil)
@@ -420,8 +421,8 @@ func (w *Workspace) local(ctx context.Context, id commit.ID) *privateDoc {
 		return d
 	}
 	if d := w.index.replica.byID(id); d != nil {
-		begun, _ := query(ctx, d, func(s *state) bool { return s.tip.End > 0 }) // a damaged one counts as missing
-		if begun && w.space.doc(id) == nil && !d.forgotten() {
+		begun, _ := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return s.Tip.End > 0 }) // a damaged one counts as missing
+		if begun && w.space.doc(id) == nil && !d.stored.Forgotten() {
 			w.space.setForeign(id)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -37,20 +38,10 @@ type spaceState struct {
 	kind    workspace.Kind
 	noted   bool   // notePlace has seen the state
 	end     uint64 // of the log at that time
+	begun   bool   // it had its first commit then
 	review  *workspace.Review
 	listing *workspace.Listing
 }
-
-// asUser runs an edit that is not a workspace's own, and so must leave the list of an index alone.
-func (s *state) asUser(edit func() error) error {
-	if s.inSpace.kind != workspace.Index {
-		return edit()
-	}
-	return s.core.Reserve(workspace.Keys(), edit)
-}
-
-// touch loads the document, which thereby takes its place.
-func (d *Doc) touch(ctx context.Context) error { return d.use(ctx, func(*state) error { return nil }) }
 
 // related returns the workspace of which the document is the index or a part, or nil.
 func (d *Doc) related() *Workspace {
@@ -84,18 +75,22 @@ func (d *Doc) Shuns(device commit.Author) bool {
 }
 
 // notePlace hears of a state that was just loaded or written, before any peer does. mu is held.
-func (d *privateDoc) notePlace(s *state, amended bool) {
-	in := &s.inSpace
-	grown := in.noted && in.end != s.tip.End
+func (d *privateDoc) notePlace(s *stored.State, amended bool) {
+	in := inSpace(s)
+	in.begun = s.Core.AmendmentCount() > 0
+	grown := in.noted && in.end != s.Tip.End
 	if !in.noted {
-		s.core.Hold(func() error { return d.hold(s) })
+		s.Core.Hold(func() error { return d.hold(s) })
 	}
-	in.noted, in.end = true, s.tip.End
+	in.noted, in.end = true, s.Tip.End
 
 	if amended {
 		var key workspace.Key
-		in.kind, key = workspace.Of(s.core)
-		if n := s.core.AmendmentCount(); n != d.place.amendments {
+		in.kind, key = workspace.Of(s.Core)
+		if in.kind == workspace.Index {
+			s.Reserved = workspace.Keys()
+		}
+		if n := s.Core.AmendmentCount(); n != d.place.amendments {
 			d.noteAmendments(s, key)
 			d.place.amendments = n
 		}
@@ -114,13 +109,13 @@ func (d *privateDoc) notePlace(s *state, amended bool) {
 	}
 }
 
-func (d *privateDoc) noteAmendments(s *state, key workspace.Key) {
+func (d *privateDoc) noteAmendments(s *stored.State, key workspace.Key) {
 	r := d.replica
-	switch s.inSpace.kind {
+	switch inSpace(s).kind {
 	case workspace.Index:
-		d.noteTeam(workspace.TeamOf(s.core), key)
+		d.noteTeam(workspace.TeamOf(s.Core), key)
 	case workspace.Document:
-		d.place.granted.Store(s.core.Role(r.author) > commit.None)
+		d.place.granted.Store(s.Core.Role(r.author) > commit.None)
 		d.place.settled.Store(nil)
 		sp := r.spaces.enter(key, func(sp *space) { sp.docs[d.id] = d })
 		if d.place.space.Swap(sp) == nil {
@@ -154,7 +149,7 @@ func (d *privateDoc) noteTeam(team *workspace.Team, key workspace.Key) {
 	r.spaces.wake()
 
 	if d.place.space.Swap(sp) == nil {
-		r.spawn(func() {
+		r.set.Spawn(func() {
 			if err := r.store.SetWorkspace(context.Background(), d.id); err != nil {
 				r.log.Info("record workspace", "doc", d.id, "err", err)
 			}
@@ -163,10 +158,10 @@ func (d *privateDoc) noteTeam(team *workspace.Team, key workspace.Key) {
 }
 
 // hold returns why the document must neither be edited nor hand out keys now, or nil. mu is held.
-func (d *privateDoc) hold(s *state) error {
-	kind := s.inSpace.kind
-	if s.catalogued == 0 { // its first commits are being applied
-		kind, _ = workspace.Of(s.core)
+func (d *privateDoc) hold(s *stored.State) error {
+	kind := inSpace(s).kind
+	if !inSpace(s).begun { // its first commits are being applied
+		kind, _ = workspace.Of(s.Core)
 	}
 	if kind != workspace.Document {
 		return nil
@@ -175,14 +170,14 @@ func (d *privateDoc) hold(s *state) error {
 	if w == nil {
 		return errNoIndex
 	}
-	return s.reviewBy(w.space.team.Load()).Hold(d.replica.author)
+	return reviewBy(s, w.space.team.Load()).Hold(d.replica.author)
 }
 
-func (s *state) reviewBy(team *workspace.Team) *workspace.Review {
-	if !s.inSpace.review.IsOf(team, s.core) {
-		s.inSpace.review = team.Review(s.core)
+func reviewBy(s *stored.State, team *workspace.Team) *workspace.Review {
+	if !inSpace(s).review.IsOf(team, s.Core) {
+		inSpace(s).review = team.Review(s.Core)
 	}
-	return s.inSpace.review
+	return inSpace(s).review
 }
 
 // checkOwnMembers refuses a change of members in a document that takes them from its workspace.
@@ -201,7 +196,7 @@ func whenReleased[T any](ctx context.Context, d *Doc, edit func() (T, error)) (T
 	if !errors.Is(err, ErrHeld) || p == nil {
 		return v, err
 	}
-	if held := d.use(ctx, p.hold); held == nil { // it was released meanwhile
+	if held := d.stored.Use(ctx, p.hold); held == nil { // it was released meanwhile
 		return edit()
 	}
 
@@ -248,7 +243,7 @@ func (d *privateDoc) tendFor(ctx context.Context, client commit.Author) {
 // keepEntry precedes the wait for a keeper. Members find a document of a workspace only by its entry in the index, and
 // the keeper accepts it for the index's sake.
 func (d *Doc) keepEntry(ctx context.Context) error {
-	err := d.touch(ctx)
+	err := d.stored.Touch(ctx)
 	w := d.Workspace()
 	if err != nil || w == nil {
 		return err
@@ -267,4 +262,12 @@ func (v view[D]) Sponsor(doc commit.ID, first block.Block, asker commit.Author) 
 		}
 	}
 	return index, false
+}
+
+// inSpace returns the part of a loaded document that concerns its workspace.
+func inSpace(s *stored.State) *spaceState {
+	if s.Cache == nil {
+		s.Cache = new(spaceState)
+	}
+	return s.Cache.(*spaceState)
 }

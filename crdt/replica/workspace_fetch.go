@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -41,8 +42,8 @@ func (w *Workspace) await(ctx context.Context, id commit.ID) (*Doc, error) {
 	if d := w.space.doc(id); d != nil && (err == nil || errors.Is(err, ErrRemoved)) {
 		return d.Doc, nil
 	}
-	if d := r.byID(id); d != nil && d.Damage() != nil { // as Replica.Open does, so that it can be rebuilt
-		return d, d.Damage()
+	if d := r.byID(id); d != nil && d.stored.Damage() != nil { // as Replica.Open does, so that it can be rebuilt
+		return d, d.stored.Damage()
 	}
 	return nil, cmp.Or(err, errForeign)
 }
@@ -89,7 +90,7 @@ func (w *Workspace) fetch(ctx context.Context, id commit.ID) error {
 	if !w.lacks(ctx, id) {
 		return nil
 	}
-	if err := cmp.Or(w.index.alive(), w.index.checkRemoved()); err != nil {
+	if err := cmp.Or(w.index.stored.Alive(), w.index.stored.CheckRemoved()); err != nil {
 		return err
 	}
 	if !r.Online() {
@@ -133,8 +134,8 @@ func (w *Workspace) checkFetched(ctx context.Context, d *privateDoc, from peer.I
 	team := w.space.team.Load()
 	device, _ := roster.Device(from)
 	supplier, _ := team.Members.Find(device)
-	return d.use(ctx, func(s *state) error {
-		if supplier.Keeper && s.core.Compacted() && s.reviewBy(team).LacksRemoval() {
+	return d.stored.Use(ctx, func(s *stored.State) error {
+		if supplier.Keeper && s.Core.Compacted() && reviewBy(s, team).LacksRemoval() {
 			return errStaleBase
 		}
 		return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
@@ -21,7 +22,7 @@ func (d *Doc) findWorkspace(ctx context.Context) *Workspace {
 	}
 	first, err := d.replica.store.Block(ctx, d.id)
 	if err != nil {
-		_ = d.touch(ctx) // a damaged document has reported itself
+		_ = d.stored.Touch(ctx) // a damaged document has reported itself
 		return d.Workspace()
 	}
 	kind, key := workspace.OfFirst(d.id, first)
@@ -51,7 +52,7 @@ func lostDevices(index *crdt.Doc, me commit.Author) (lost roster.List) {
 // lostEdits returns the void edits of the documents that have work of a lost device. The index decides who is lost: in
 // a document, the removal of its creator looks like a recovery too.
 func (w *Workspace) lostEdits(ctx context.Context) (map[*privateDoc][]commit.ID, error) {
-	lost, err := query(ctx, w.index.Doc, func(s *state) roster.List { return lostDevices(s.core, w.index.replica.author) })
+	lost, err := stored.Query(ctx, &w.index.stored, func(s *stored.State) roster.List { return lostDevices(s.Core, w.index.replica.author) })
 	if err != nil || len(lost) == 0 {
 		return nil, err
 	}
@@ -62,9 +63,9 @@ func (w *Workspace) lostEdits(ctx context.Context) (map[*privateDoc][]commit.ID,
 
 	edits := make(map[*privateDoc][]commit.ID)
 	for _, d := range w.present(ctx, l) {
-		err := d.use(ctx, func(s *state) error {
-			work, err := s.core.LostWork()
-			if slices.ContainsFunc(work.Edits, func(id commit.ID) bool { author, _ := s.core.AuthorOf(id); return lost.Has(author) }) {
+		err := d.stored.Use(ctx, func(s *stored.State) error {
+			work, err := s.Core.LostWork()
+			if slices.ContainsFunc(work.Edits, func(id commit.ID) bool { author, _ := s.Core.AuthorOf(id); return lost.Has(author) }) {
 				edits[d] = work.Edits
 			}
 			return err

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -53,7 +54,7 @@ func (r *Replica) repeatPass(ctx context.Context, wake <-chan struct{}, pass fun
 		began := time.Now()
 		var failed error
 		for _, w := range r.spaces.joined() {
-			if me, ok := w.space.team.Load().Members.Find(r.author); ok && !me.Keeper && w.index.checkRemoved() == nil {
+			if me, ok := w.space.team.Load().Members.Find(r.author); ok && !me.Keeper && w.index.stored.CheckRemoved() == nil {
 				failed = errors.Join(failed, pass(w, ctx))
 			}
 		}
@@ -94,7 +95,7 @@ func (r *Replica) findIndexes(ctx context.Context) {
 		}
 		for _, d := range r.allDocs() {
 			if sp.key.MayName(d.id) {
-				_ = d.touch(ctx) // a damaged index has reported itself
+				_ = d.stored.Touch(ctx) // a damaged index has reported itself
 			}
 		}
 	}
@@ -137,9 +138,9 @@ func (w *Workspace) relist(ctx context.Context) error {
 	if len(nameless) == 0 {
 		return nil
 	}
-	err = w.index.useSealed(ctx, func(s *state) error {
-		l = s.listing() // a name that has just arrived must not be entered again
-		return sp.past.Read(s.core, s.blocks, store.IDs(s.tip.Heads))
+	err = w.index.stored.UseSealed(ctx, func(s *stored.State) error {
+		l = listingOf(s) // a name that has just arrived must not be entered again
+		return sp.past.Read(s.Core, s.Blocks, store.IDs(s.Tip.Heads))
 	})
 	if err != nil {
 		return err

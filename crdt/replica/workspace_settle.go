@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
@@ -60,7 +61,7 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 				list = append(list, PendingDoc{entryOf(l, id), NeedFetch})
 			}
 		}
-		return cmp.Or(ctx.Err(), w.index.checkRemoved())
+		return cmp.Or(ctx.Err(), w.index.stored.CheckRemoved())
 	})
 	if err != nil {
 		return nil, err
@@ -189,7 +190,7 @@ func (w *Workspace) checkKey(key *RecoveryKey) error {
 
 // checkCut refuses a cut in an index, which would leave the member's work in all documents valid.
 func (d *Doc) checkCut(ctx context.Context, o RemoveOptions) error {
-	if len(o.Cut) > 0 && d.touch(ctx) == nil && d.IsWorkspace() {
+	if len(o.Cut) > 0 && d.stored.Touch(ctx) == nil && d.IsWorkspace() {
 		return fmt.Errorf("remove a member from %s: a workspace has no cut, since each document has its own history: %w", d.id, crdt.ErrVersion)
 	}
 	return nil
@@ -199,7 +200,7 @@ func (d *Doc) checkCut(ctx context.Context, o RemoveOptions) error {
 func (w *Workspace) actor(ctx context.Context, l *workspace.Listing) workspace.Actor {
 	r := w.index.replica
 	dropped := func(doc, id commit.ID) bool {
-		has, _ := r.dropped.Has(ctx, doc, []commit.ID{id}) // after an error the document stays pending
+		has, _ := r.set.Dropped.Has(ctx, doc, []commit.ID{id}) // after an error the document stays pending
 		return has
 	}
 	return workspace.Actor{Device: r.author, Signer: r.author, Listing: l, Dropped: dropped}
@@ -210,15 +211,16 @@ func (w *Workspace) inspect(ctx context.Context, d *privateDoc, by workspace.Act
 	if d.place.settled.Load() == w.space.team.Load() {
 		return "", false, nil
 	}
-	if err := d.takeTurn(ctx); err != nil { // only amendments on disk complete a removal
+	turn, err := d.stored.TakeTurn(ctx) // only amendments on disk complete a removal
+	if err != nil {
 		return "", false, err
 	}
-	defer d.turn.Unlock()
-	err = d.useInTurn(ctx, func(s *state) error {
+	defer turn.End()
+	err = turn.Use(ctx, func(s *stored.State) error {
 		team := w.space.team.Load()
-		review := s.reviewBy(team)
+		review := reviewBy(s, team)
 		need = Need(review.Need())
-		_, amends = review.Next(s.core, by)
+		_, amends = review.Next(s.Core, by)
 		if need == "" && !amends {
 			d.place.settled.Store(team)
 		}
@@ -264,7 +266,7 @@ func (w *Workspace) tend(ctx context.Context, d *privateDoc, o SettleOptions) er
 	if _, amends, err := w.inspect(ctx, d, by); !amends {
 		return err
 	}
-	return d.commitAs(ctx, *o.Key, func(m *amending) error { return cmp.Or(follow(m), m.supply()) })
+	return d.commitAs(ctx, *o.Key, func(m *amending) error { return cmp.Or(follow(m), m.Supply()) })
 }
 
 // tendNow is tend for a caller that goes on in any case.

@@ -53,7 +53,7 @@ func (r *Replica) openSpaces(ctx context.Context) error {
 	ids, err := r.store.Workspaces(ctx)
 	for _, id := range ids {
 		if d := r.byID(id); d != nil {
-			_ = d.touch(ctx) // a damaged index has reported itself, and its documents are held
+			_ = d.stored.Touch(ctx) // a damaged index has reported itself, and its documents are held
 		}
 	}
 	return err

@@ -1,4 +1,4 @@
-package replica
+package stored
 
 import (
 	"context"
@@ -43,11 +43,11 @@ type snapshotInfo struct {
 //
 // A small commit takes far longer to apply than its size suggests. A document with followers is open in an app, which
 // may be killed, and whose user then waits for the load. Its tail is therefore limited in commits too.
-func (s *state) needsSnapshot(added []block.Block) bool {
-	if size := s.tip.Size + store.SizeOf(added) - s.saved.log; size > max(tailSizeMin, tailFactor*s.saved.size) {
+func (s *State) needsSnapshot(added []block.Block) bool {
+	if size := s.Tip.Size + store.SizeOf(added) - s.saved.log; size > max(tailSizeMin, tailFactor*s.saved.size) {
 		return true
 	}
-	count := s.tip.End + uint64(len(added)) - max(s.saved.count, s.tip.First)
+	count := s.Tip.End + uint64(len(added)) - max(s.saved.count, s.Tip.First)
 	return s.recorded != nil && count > max(tailCountMin, s.saved.size/commitCost)
 }
 
@@ -58,8 +58,8 @@ func (s snapshotInfo) worthReplacing(t store.Tip) bool {
 
 // loadSnapshot computes the state from the snapshot and the tail of the log, which ends at t. It
 // fails with store.ErrNoSnapshot if there is no snapshot.
-func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
-	of, data, err := d.replica.store.Snapshot(ctx, d.id)
+func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*State, error) {
+	of, data, err := d.set.Store.Snapshot(ctx, d.id)
 	if err != nil {
 		return nil, err
 	}
@@ -67,13 +67,13 @@ func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
 		return nil, store.ErrNoSnapshot // it is older than the log's beginning
 	}
 	if of.End > t.End {
-		return nil, fmt.Errorf("the snapshot has %d commits, the log %d: %w", of.End, t.End, ErrDamaged)
+		return nil, fmt.Errorf("the snapshot has %d commits, the log %d: %w", of.End, t.End, store.ErrDamaged)
 	}
 
-	blocks := newBlockCache(d.replica.store)
-	core, err := crdt.Restore(data, of.Heads, d.replica.author, blocks)
+	blocks := NewBlockCache(d.set.Store)
+	core, err := crdt.Restore(data, of.Heads, d.set.Author, blocks)
 	if err == nil {
-		err = core.Unlock(d.replica.o.Key)
+		err = core.Unlock(d.set.Key)
 	}
 	if err != nil {
 		return nil, err
@@ -81,34 +81,34 @@ func (d *Doc) loadSnapshot(ctx context.Context, t store.Tip) (*state, error) {
 
 	// The snapshot matches the start of the log if it has as many commits, and its heads are among them.
 	if core.ID() != d.id || uint64(core.Len()) != of.Len() {
-		return nil, fmt.Errorf("snapshot of %s with %d commits, not %d: %w", core.ID(), core.Len(), of.Len(), ErrDamaged)
+		return nil, fmt.Errorf("snapshot of %s with %d commits, not %d: %w", core.ID(), core.Len(), of.Len(), store.ErrDamaged)
 	}
 	heads, err := core.Heads()
 	if err != nil {
 		return nil, err
 	}
 	for _, h := range heads {
-		if doc, n, err := d.replica.store.Find(ctx, h.ID); err != nil || doc != d.id || n >= of.End {
-			return nil, fmt.Errorf("snapshot of another log: head %s: %w", h.ID, errors.Join(err, ErrDamaged))
+		if doc, n, err := d.set.Store.Find(ctx, h.ID); err != nil || doc != d.id || n >= of.End {
+			return nil, fmt.Errorf("snapshot of another log: head %s: %w", h.ID, errors.Join(err, store.ErrDamaged))
 		}
 	}
 
-	s := &state{core: core, blocks: blocks, tip: t, saved: snapshotInfo{of.End, of.Size, uint64(len(data))}}
-	s.tip.Excluded = of.Excluded
+	s := &State{Core: core, Blocks: blocks, Tip: t, saved: snapshotInfo{of.End, of.Size, uint64(len(data))}}
+	s.Tip.Excluded = of.Excluded
 	return s, d.applyLog(ctx, s, of.End)
 }
 
 // applyLog applies the log from entry first to its end. It goes from tip to tip, since each tip holds the signed
 // heads that prove the commits before it.
-func (d *Doc) applyLog(ctx context.Context, s *state, first uint64) error {
-	if err := d.version.repairLog(ctx, s.tip); err != nil {
+func (d *Doc) applyLog(ctx context.Context, s *State, first uint64) error {
+	if err := d.repairLog(ctx, s.Tip); err != nil {
 		return err
 	}
-	if first == s.tip.End {
+	if first == s.Tip.End {
 		return nil
 	}
 
-	tips, err := d.replica.store.Marks(ctx, d.id, s.tip)
+	tips, err := d.set.Store.Marks(ctx, d.id, s.Tip)
 	if err != nil {
 		return err
 	}
@@ -117,22 +117,22 @@ func (d *Doc) applyLog(ctx context.Context, s *state, first uint64) error {
 			continue
 		}
 		var blocks []block.Block
-		err := d.replica.store.Read(ctx, d.id, first, end.End, func(b block.Block) error { blocks = append(blocks, b); return nil })
+		err := d.set.Store.Read(ctx, d.id, first, end.End, func(b block.Block) error { blocks = append(blocks, b); return nil })
 		if err != nil {
 			return err
 		}
-		report, err := s.core.Apply(blocks, end.Heads)
+		report, err := s.Core.Apply(blocks, end.Heads)
 		if err != nil {
 			return err
 		}
 
 		// Every entry up to this tip must now be applied or excluded, or else the log is damaged.
-		s.tip.Excluded += end.End - first - uint64(len(blocks)) + outside(report)
-		got, want := uint64(s.core.Len())+s.tip.Excluded, end.End-s.tip.First
-		if got < want && pastHorizon(s.core, end.Heads) {
-			s.tip.Excluded += want - got // no head leads to an excluded branch, so it was never applied
+		s.Tip.Excluded += end.End - first - uint64(len(blocks)) + outside(report)
+		got, want := uint64(s.Core.Len())+s.Tip.Excluded, end.End-s.Tip.First
+		if got < want && pastHorizon(s.Core, end.Heads) {
+			s.Tip.Excluded += want - got // no head leads to an excluded branch, so it was never applied
 		} else if got != want {
-			return fmt.Errorf("only %d of %d commits can be applied: %w", got, want, ErrDamaged)
+			return fmt.Errorf("only %d of %d commits can be applied: %w", got, want, store.ErrDamaged)
 		}
 		first = end.End
 	}
@@ -142,7 +142,7 @@ func (d *Doc) applyLog(ctx context.Context, s *state, first uint64) error {
 // pastHorizon reports whether a horizon is in effect and all these heads are applied.
 func pastHorizon(core *crdt.Doc, heads []crdt.Head) bool {
 	_, ok := core.Horizon()
-	return ok && !lacks(core, heads)
+	return ok && !Lacks(core, heads)
 }
 
 // outside returns how many commits of the log a horizon has excluded from the document, according to a report.
@@ -157,10 +157,10 @@ func outside(report crdt.Report) (n uint64) {
 
 // saveSnapshot writes a snapshot taken at s.tip. The caller holds the turn. A failure is only
 // logged: it makes the next load slower, and loses nothing.
-func (d *Doc) saveSnapshot(ctx context.Context, s *state, data []byte) {
-	t := s.tip
-	if err := d.replica.store.PutSnapshot(ctx, d.id, t, data); err != nil {
-		d.replica.log.Info("write snapshot of document", "doc", d.id, "err", err)
+func (d *Doc) saveSnapshot(ctx context.Context, s *State, data []byte) {
+	t := s.Tip
+	if err := d.set.Store.PutSnapshot(ctx, d.id, t, data); err != nil {
+		d.set.Log.Info("write snapshot of document", "doc", d.id, "err", err)
 		return
 	}
 	s.saved = snapshotInfo{t.End, t.Size, uint64(len(data))}
@@ -171,22 +171,22 @@ func (d *Doc) saveSnapshot(ctx context.Context, s *state, data []byte) {
 func (d *Doc) snapshotBeforeEviction(ctx context.Context) {
 	s, data, err := d.encodeSnapshot(ctx)
 	if err != nil {
-		d.replica.log.Info("encode snapshot of document", "doc", d.id, "err", err)
+		d.set.Log.Info("encode snapshot of document", "doc", d.id, "err", err)
 	} else if data != nil {
 		d.saveSnapshot(context.WithoutCancel(ctx), s, data)
 	}
 }
 
 // encodeSnapshot returns a snapshot of the loaded state, or nil if none is worth writing.
-func (d *Doc) encodeSnapshot(ctx context.Context) (s *state, data []byte, err error) {
+func (d *Doc) encodeSnapshot(ctx context.Context) (s *State, data []byte, err error) {
 	if err := d.mu.Take(ctx); err != nil {
 		return nil, nil, err
 	}
 	defer d.mu.Unlock()
 	s = d.state
-	if s == nil || s.group != nil || !s.saved.worthReplacing(s.tip) {
+	if s == nil || s.group != nil || !s.saved.worthReplacing(s.Tip) {
 		return s, nil, nil
 	}
-	_, err = d.guard(ctx, s, firstTry, func() (err error) { data, err = s.core.Snapshot(); return err })
+	_, err = d.guard(ctx, s, firstTry, func() (err error) { data, err = s.Core.Snapshot(); return err })
 	return s, data, err
 }

@@ -1,4 +1,4 @@
-package replica
+package stored
 
 import (
 	"cmp"
@@ -17,39 +17,39 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
-// receive applies and stores commits from a peer. The rejections in the report are that peer's faults, and are reported.
-func (d *Doc) receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
+// Receive applies and stores commits from a peer. The rejections in the report are that peer's faults, and are reported.
+func (d *Doc) Receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
 	if err := d.takeTurn(ctx); err != nil {
 		return crdt.Report{}, err
 	}
 	defer d.turn.Unlock()
-	report, err := d.integrate(ctx, from, blocks, heads)
+	report, err := Turn{d}.Integrate(ctx, from, blocks, heads)
 	report.Rejected = rejectionsOf(report.Rejected, blocks, heads)
 	if len(report.Rejected) > 0 {
-		d.replica.o.OnFault(from, fault.DocInvalid)
+		d.set.OnFault(from, fault.DocInvalid)
 	}
 	return report, err
 }
 
-// integrate applies and stores commits made elsewhere; from is "" for an archive. The report omits
-// commits before the horizon, which the sender may not know yet. The caller holds the turn.
-func (d *Doc) integrate(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
-	if err := cmp.Or(d.checkVersion(blocks), d.version.charge(from, store.SizeOf(blocks))); err != nil {
+// Integrate applies and stores commits made elsewhere; from is "" for an archive. The report omits
+// commits before the horizon, which the sender may not know yet.
+func (t Turn) Integrate(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error) {
+	d := t.doc
+	if err := cmp.Or(d.checkVersion(blocks), d.Charge(from, store.SizeOf(blocks))); err != nil {
 		return crdt.Report{}, err
 	}
-	c, err := d.writeInTurn(ctx, func(c *change) error { return c.apply(blocks, heads) })
-	report := c.report
+	c, err := d.writeInTurn(ctx, func(c *Change) error { return c.Apply(blocks, heads) })
+	report := c.Report
 	if err == nil && len(report.Applied) > 0 {
-		d.version.noteReceived(ctx, from, c)
+		d.hooks.NoteReceived(ctx, t, from, c)
 	}
-	report.Rejected = invalid(report)
-	r := d.replica
+	report.Rejected = Invalid(report)
 	for _, id := range report.Outside {
-		r.log.Warn("commit excluded by the document's horizon", "doc", d.id, "commit", id)
+		d.set.Log.Warn("commit excluded by the document's horizon", "doc", d.id, "commit", id)
 	}
 	for _, x := range report.Rejected {
-		r.counts.Rejected.Add(1)
-		r.log.Info("commit rejected", "doc", d.id, "peer", from, "err", x.Err)
+		d.set.Counts.Rejected.Add(1)
+		d.set.Log.Info("commit rejected", "doc", d.id, "peer", from, "err", x.Err)
 	}
 	d.reportForks(report.Forks)
 	return report, err
@@ -69,8 +69,8 @@ func (d *Doc) checkVersion(blocks []block.Block) error {
 	return nil
 }
 
-// invalid returns the rejections that have another cause than a horizon.
-func invalid(report crdt.Report) []crdt.Rejection {
+// Invalid returns the rejections that have another cause than a horizon.
+func Invalid(report crdt.Report) []crdt.Rejection {
 	return slices.DeleteFunc(slices.Clone(report.Rejected), func(x crdt.Rejection) bool { return errors.Is(x.Err, crdt.ErrBeforeHorizon) })
 }
 
@@ -93,14 +93,13 @@ func rejectionsOf(rejected []crdt.Rejection, blocks []block.Block, heads []crdt.
 
 // reportForks reports authors with two histories. The author is to blame, not the peer that relayed the commits.
 func (d *Doc) reportForks(list []crdt.Fork) {
-	r := d.replica
 	for _, f := range list {
-		r.counts.Forks.Add(1)
-		if f.Author == r.author {
-			r.log.Error("this node's key has been used twice: was an old backup restored?", "doc", d.id, "commit", f.ID1, "other", f.ID2)
+		d.set.Counts.Forks.Add(1)
+		if f.Author == d.set.Author {
+			d.set.Log.Error("this node's key has been used twice: was an old backup restored?", "doc", d.id, "commit", f.ID1, "other", f.ID2)
 			continue
 		}
-		r.log.Warn("author has two histories", "doc", d.id, "author", f.Author, "commit", f.ID1, "other", f.ID2)
-		r.o.OnFault(roster.Peer(f.Author), fault.DocForked)
+		d.set.Log.Warn("author has two histories", "doc", d.id, "author", f.Author, "commit", f.ID1, "other", f.ID2)
+		d.set.OnFault(roster.Peer(f.Author), fault.DocForked)
 	}
 }

@@ -1,4 +1,4 @@
-package replica
+package stored
 
 import (
 	"context"
@@ -15,12 +15,12 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 )
 
-// An operation changes a document in memory, and records its commits in c for the write. If it panics, it runs once
+// An Operation changes a document in memory, and records its commits in c for the write. If it panics, it runs once
 // more on a state that is reloaded from disk.
-type operation func(c *change) error
+type Operation func(c *Change) error
 
-// flush is the operation that adds nothing to the pending edits.
-func flush(*change) error { return nil }
+// Flush is the operation that adds nothing to the pending edits.
+func Flush(*Change) error { return nil }
 
 // writeInTurn is the one path by which commits reach the disk. It seals the pending edits, runs op, writes the commits
 // of both atomically, and acknowledges the edits. The caller holds the turn. ctx can cancel the call only until memory
@@ -28,12 +28,12 @@ func flush(*change) error { return nil }
 //
 // After an error the state is reloaded from disk when it is next needed, and the returned change shows how far the call
 // got.
-func (d *Doc) writeInTurn(ctx context.Context, op operation) (*change, error) {
-	c := new(change)
+func (d *Doc) writeInTurn(ctx context.Context, op Operation) (*Change, error) {
+	c := new(Change)
 	crash, err := callback.Recover(func() error {
 		crashed, err := d.prepare(ctx, firstTry, c, op)
 		if crashed {
-			c = new(change)
+			c = new(Change)
 			_, err = d.prepare(ctx, secondTry, c, op)
 		}
 		if err != nil {
@@ -48,8 +48,8 @@ func (d *Doc) writeInTurn(ctx context.Context, op operation) (*change, error) {
 	return c, err
 }
 
-// write is writeInTurn for a caller that does not hold the turn.
-func (d *Doc) write(ctx context.Context, op operation) error {
+// Write is writeInTurn for a caller that does not hold the turn.
+func (d *Doc) Write(ctx context.Context, op Operation) error {
 	if err := d.takeTurn(ctx); err != nil {
 		return err
 	}
@@ -59,17 +59,17 @@ func (d *Doc) write(ctx context.Context, op operation) error {
 }
 
 // prepare makes a change in memory.
-func (d *Doc) prepare(ctx context.Context, n attempt, c *change, op operation) (crashed bool, err error) {
+func (d *Doc) prepare(ctx context.Context, n attempt, c *Change, op Operation) (crashed bool, err error) {
 	s, err := d.loadAndLock(ctx)
 	if err != nil {
 		return false, err
 	}
 	defer d.mu.Unlock()
-	*c = change{state: s, group: s.group, key: d.replica.o.Key, now: uint64(time.Now().UnixMilli())}
+	*c = Change{State: s, group: s.group, Key: d.set.Key, Now: uint64(time.Now().UnixMilli())}
 	s.group = nil
 	crashed, err = d.guard(ctx, s, n, func() error { return c.run(op, n) })
 	if c.uncorrected != nil {
-		d.replica.log.Warn("correct an undo or a migration after concurrent edits", "doc", d.id, "err", c.uncorrected)
+		d.set.Log.Warn("correct an undo or a migration after concurrent edits", "doc", d.id, "err", c.uncorrected)
 	}
 	if err != nil {
 		c.group.end(d.unwritten(err))
@@ -79,7 +79,7 @@ func (d *Doc) prepare(ctx context.Context, n attempt, c *change, op operation) (
 }
 
 // loadAndLock returns the state with mu held. The caller holds the turn.
-func (d *Doc) loadAndLock(ctx context.Context) (*state, error) {
+func (d *Doc) loadAndLock(ctx context.Context) (*State, error) {
 	for {
 		if _, err := d.load(ctx); err != nil {
 			return nil, err
@@ -95,27 +95,27 @@ func (d *Doc) loadAndLock(ctx context.Context) (*state, error) {
 }
 
 // persist writes a change to disk. It does not hold mu, so others read and edit meanwhile.
-func (d *Doc) persist(ctx context.Context, c *change) (err error) {
+func (d *Doc) persist(ctx context.Context, c *Change) (err error) {
 	if err := d.rescueFromCommits(ctx, c); err != nil {
 		d.fail(c.group, err)
 		return err
 	}
-	if err := d.replica.dropped.Add(ctx, d.id, c.dropped); err != nil { // before acknowledge wakes the callers of Wait
+	if err := d.set.Dropped.Add(ctx, d.id, c.Dropped); err != nil { // before acknowledge wakes the callers of Wait
 		d.fail(c.group, err)
 		return err
 	}
-	s := c.state
-	t := s.tip
-	t.Excluded += uint64(len(c.report.Outside))
+	s := c.State
+	t := s.Tip
+	t.Excluded += uint64(len(c.Report.Outside))
 	if commits := c.commits(); len(commits) > 0 {
-		if t, err = d.replica.store.Append(ctx, d.id, t, commits, c.heads, c.offer); err != nil {
+		if t, err = d.set.Store.Append(ctx, d.id, t, commits, c.heads, c.Offer); err != nil {
 			d.fail(c.group, err)
 			return err
 		}
 	}
 	d.acknowledge(ctx, c, t)
-	if c.base != nil {
-		if err := d.cut(ctx, s, c.base); err != nil {
+	if c.Base != nil {
+		if err := d.cut(ctx, s, c.Base); err != nil {
 			d.fail(nil, err)
 			return err
 		}
@@ -127,25 +127,22 @@ func (d *Doc) persist(ctx context.Context, c *change) (err error) {
 }
 
 // acknowledge notifies editors, followers, watchers and peers of a change that is on disk, where the log now ends at t.
-func (d *Doc) acknowledge(ctx context.Context, c *change, t store.Tip) {
-	s := c.state
+func (d *Doc) acknowledge(ctx context.Context, c *Change, t store.Tip) {
+	s := c.State
 	deltas := d.deltas(ctx, c)
 	d.observers.publish(c.steps...)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	defer c.group.end(nil) // last: an editor that stops the replica at once must find its announcement pending
-	s.blocks.written(c.commits())
-	s.tip = t
+	s.Blocks.written(c.commits())
+	s.Tip = t
 	d.noteState(s)
-	if len(c.own) > 0 {
-		var heads []crdt.Head
-		if d.state != nil {
-			heads = t.Heads
-		}
-		d.syncer.Publish(c.own, heads)
+	var heads []crdt.Head
+	if d.state != nil {
+		heads = t.Heads
 	}
+	d.hooks.NoteWritten(c, heads)
 	d.notify(deltas)
-	d.version.noteChange()
 }
 
 // fail drops a state that differs from the disk, and fails the edits of g, which may be nil.
@@ -161,44 +158,44 @@ func (d *Doc) unwritten(err error) error {
 	return fmt.Errorf("write edits of %s: nothing was changed: %w", d.id, err)
 }
 
-// A change holds the results of one writeInTurn that are in memory and must be written to disk.
-type change struct {
-	state *state
-	key   ed25519.PrivateKey // signs new commits
-	now   uint64             // their timestamp, in Unix milliseconds
+// A Change holds the results of one writeInTurn that are in memory and must be written to disk.
+type Change struct {
+	State *State
+	Key   ed25519.PrivateKey // signs new commits
+	Now   uint64             // their timestamp, in Unix milliseconds
 
 	group         *group        // the pending edits, or nil
-	own           []block.Block // commits made here
+	Own           []block.Block // commits made here
 	early         int           // how many of them precede the applied ones; the others are corrections
 	uncorrected   error         // why a correction was not made
-	report        crdt.Report   // the result of applying commits made elsewhere
-	appliedHeads  []crdt.Head   // before the corrections
+	Report        crdt.Report   // the result of applying commits made elsewhere
+	AppliedHeads  []crdt.Head   // before the corrections
 	heads         []crdt.Head
 	steps         []Step // for followers
 	lockedChanged bool   // the number of locked commits has changed
 
 	// Each of these is nil unless it must be written too.
-	offer    *store.Offer // the ticket that the commits redeem
-	base     *crdt.Base   // where to cut the log
-	dropped  []commit.ID  // the commits that the cut removes
+	Offer    *store.Offer // the ticket that the commits redeem
+	Base     *crdt.Base   // where to cut the log
+	Dropped  []commit.ID  // the commits that the cut removes
 	snapshot []byte
 }
 
 // run seals the pending edits and runs op. It takes the heads and, if one is due, a snapshot at
 // once, because others may edit again before the change is written.
-func (c *change) run(op operation, n attempt) (err error) {
+func (c *Change) run(op Operation, n attempt) (err error) {
 	if err := c.sealGroup(); err != nil {
 		return err
 	}
-	s := c.state
-	locked := s.core.Locked()
-	s.recordOwn("", commit.AuthorOf(c.key))
+	s := c.State
+	locked := s.Core.Locked()
+	s.recordOwn("", commit.AuthorOf(c.Key))
 	if err := op(c); err != nil {
 		return err
 	}
-	c.lockedChanged = s.core.Locked() != locked
+	c.lockedChanged = s.Core.Locked() != locked
 	c.recordRest()
-	c.early = len(c.own)
+	c.early = len(c.Own)
 	if n == firstTry { // a correction that panics must not keep commits out
 		if err := c.correct(); err != nil {
 			return err
@@ -206,92 +203,92 @@ func (c *change) run(op operation, n attempt) (err error) {
 	}
 	c.steps = s.steps
 	s.steps = nil
-	if c.heads, err = s.core.Heads(); err != nil {
+	if c.heads, err = s.Core.Heads(); err != nil {
 		return err
 	}
-	if c.base != nil || s.needsSnapshot(c.commits()) {
-		c.snapshot, err = s.core.Snapshot()
+	if c.Base != nil || s.needsSnapshot(c.commits()) {
+		c.snapshot, err = s.Core.Snapshot()
 	}
 	return err
 }
 
-// add records commits made here.
-func (c *change) add(blocks ...block.Block) {
-	c.own = append(c.own, blocks...)
-	c.state.blocks.keep(blocks...)
+// Add records commits made here.
+func (c *Change) Add(blocks ...block.Block) {
+	c.Own = append(c.Own, blocks...)
+	c.State.Blocks.Keep(blocks...)
 }
 
 // commits returns all new commits, parents first.
-func (c *change) commits() []block.Block {
-	return slices.Concat(c.own[:c.early], c.report.Applied, c.own[c.early:])
+func (c *Change) commits() []block.Block {
+	return slices.Concat(c.Own[:c.early], c.Report.Applied, c.Own[c.early:])
 }
 
 // sealGroup takes over the commits of the pending edits, and seals the one that is still open.
-func (c *change) sealGroup() error {
+func (c *Change) sealGroup() error {
 	if c.group == nil {
 		return nil
 	}
-	c.own = c.group.own
-	b, head, err := c.state.core.Seal(c.key, c.now)
+	c.Own = c.group.own
+	b, head, err := c.State.Core.Seal(c.Key, c.Now)
 	if err == nil && b.Size() > 0 {
-		c.add(b)
+		c.Add(b)
 		c.group.sealed(head.ID)
 	}
 	return err
 }
 
-// sealAll seals edits that may need several commits, and returns the last, or the zero ID.
-func (c *change) sealAll() (last commit.ID, err error) {
+// SealAll seals edits that may need several commits, and returns the last, or the zero ID.
+func (c *Change) SealAll() (last commit.ID, err error) {
 	for {
-		b, head, err := c.state.core.Seal(c.key, c.now)
+		b, head, err := c.State.Core.Seal(c.Key, c.Now)
 		if err != nil || b.Size() == 0 {
 			return last, err
 		}
-		c.add(b)
+		c.Add(b)
 		last = head.ID
 	}
 }
 
-// mergeHeads makes empty commits until one commit can follow all heads.
-func (c *change) mergeHeads() error { return c.repeat(c.state.core.Merge) }
+// MergeHeads makes empty commits until one commit can follow all heads.
+func (c *Change) MergeHeads() error { return c.Repeat(c.State.Core.Merge) }
 
-// prepareEdit makes the commits that must precede an edit: merges, a new epoch, and keys for readers that lack them.
-func (c *change) prepareEdit() error {
-	if err := c.mergeHeads(); err != nil {
+// PrepareEdit makes the commits that must precede an edit: merges, a new epoch, and keys for readers that lack them.
+func (c *Change) PrepareEdit() error {
+	if err := c.MergeHeads(); err != nil {
 		return err
 	}
-	if err := c.rekey(); err != nil {
+	if err := c.Rekey(); err != nil {
 		return err
 	}
-	return c.supply()
+	return c.Supply()
 }
 
-// apply applies commits made elsewhere.
-func (c *change) apply(blocks []block.Block, heads []crdt.Head) (err error) {
+// Apply applies commits made elsewhere.
+func (c *Change) Apply(blocks []block.Block, heads []crdt.Head) (err error) {
 	if len(blocks)+len(heads) == 0 {
 		return nil
 	}
-	if c.report, err = c.state.core.Apply(blocks, heads); err != nil {
+	if c.Report, err = c.State.Core.Apply(blocks, heads); err != nil {
 		return err
 	}
-	c.state.blocks.keep(c.report.Applied...)
-	c.appliedHeads, err = c.state.core.Heads()
+	c.State.Blocks.Keep(c.Report.Applied...)
+	c.AppliedHeads, err = c.State.Core.Heads()
 	return err
 }
 
 // correct adds the corrections of undos and migrations that the change calls for. They reach the disk with their cause,
 // so no crash can come between the two. A correction that cannot be made does not fail the change.
-func (c *change) correct() error {
-	core := c.state.core
-	author := commit.AuthorOf(c.key)
-	applied := c.report.Applied
-	if len(c.own)+len(applied) == 0 || !core.CrossesUndo(applied) || core.Role(author) < commit.Write {
+func (c *Change) correct() error {
+	core := c.State.Core
+	author := commit.AuthorOf(c.Key)
+	applied := c.Report.Applied
+	if len(c.Own)+len(applied) == 0 || !core.CrossesUndo(applied) || core.Role(author) < commit.Write {
 		return nil
 	}
 
 	for range correctionRoundsMax {
 		c.uncorrected = c.openCorrections(applied)
-		if _, err := c.sealAll(); err != nil {
+		if _, err := c.SealAll(); err != nil {
 			return err
 		}
 		applied = nil
@@ -299,7 +296,7 @@ func (c *change) correct() error {
 			break
 		}
 	}
-	c.state.recordOwn("", author)
+	c.State.recordOwn("", author)
 	return nil
 }
 
@@ -308,13 +305,30 @@ func (c *change) correct() error {
 const correctionRoundsMax = 3
 
 // openCorrections makes their edits. It merges heads or starts an epoch only if there are any.
-func (c *change) openCorrections(applied []block.Block) error {
-	err := c.state.core.CorrectUndos(applied)
+func (c *Change) openCorrections(applied []block.Block) error {
+	err := c.State.Core.CorrectUndos(applied)
 	if !errors.Is(err, crdt.ErrHeads) && !errors.Is(err, crdt.ErrEpoch) {
 		return err
 	}
-	if err := c.prepareEdit(); err != nil {
+	if err := c.PrepareEdit(); err != nil {
 		return err
 	}
-	return c.state.core.CorrectUndos(applied)
+	return c.State.Core.CorrectUndos(applied)
+}
+
+// Rekey starts a new epoch if an edit needs one.
+func (c *Change) Rekey() error { return c.Repeat(c.State.Core.Rekey) }
+
+// Supply wraps keys for the readers that lack them.
+func (c *Change) Supply() error { return c.Repeat(c.State.Core.Supply) }
+
+// Repeat calls next and adds its commit, until next makes none.
+func (c *Change) Repeat(next func(ed25519.PrivateKey, uint64) (block.Block, crdt.Head, error)) error {
+	for {
+		b, _, err := next(c.Key, c.Now)
+		if err != nil || b.Size() == 0 {
+			return err
+		}
+		c.Add(b)
+	}
 }
