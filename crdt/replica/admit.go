@@ -4,46 +4,42 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
-	"fmt"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
+var errNoMember = errors.New("the peer is not a member of the document")
+
 // unseenMax is how many unknown amendments are verified for one request. Each one costs an evaluation of the roster,
 // and a former manager can sign any number.
 const unseenMax = 512
 
-var (
-	errNoMember = errors.New("the peer is not a member of the document")
-	errRemoved  = fmt.Errorf("%w: %w", crdt.ErrRole, ErrRemoved)
-)
-
-// sendRequest asks only members. A peer that is neither a member nor introduced gets no request,
+// SendRequest asks only members. A peer that is neither a member nor introduced gets no request,
 // except one that redeems a ticket. If the peer does not know this device, the request is repeated with the amendments
 // that prove its membership.
-func (d *privateDoc) sendRequest(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
+func (d *privateDoc) SendRequest(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
 	r, self := d.replica, d.replica.author
 	if signer != nil {
 		req.Signer, self = wire.Sign(signer, req.Proof), commit.AuthorOf(signer)
 	}
 	if req.Kind == wire.Redeem {
-		return r.exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))
+		return r.station.Exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))
 	}
 
 	if err := d.mayAsk(ctx, to); err != nil {
 		return nil, 0, err
 	}
-	st, status, err := r.exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))
+	st, status, err := r.station.Exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))
 	if err != nil || status != wire.Unknown {
 		return st, status, err
 	}
@@ -59,7 +55,7 @@ func (d *privateDoc) sendRequest(ctx context.Context, signer ed25519.PrivateKey,
 	if err := d.mayAsk(ctx, to); err != nil { // the amendments may include the peer's removal by now
 		return nil, 0, err
 	}
-	st, status, err = r.exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))
+	st, status, err = r.station.Exchange(ctx, to, wire.PrivateProtocol, req.AppendPrivate(nil))
 	if err != nil || status != wire.Refused {
 		return st, status, err
 	}
@@ -72,12 +68,12 @@ func (d *privateDoc) sendRequest(ctx context.Context, signer ed25519.PrivateKey,
 // mayAsk checks that commits may be named to a peer.
 func (d *privateDoc) mayAsk(ctx context.Context, p peer.ID) error {
 	if w := d.Workspace(); w != nil && w.index.stored.CheckRemoved() != nil { // one refusal stands for all documents
-		return errRemoved
+		return station.ErrRemoved
 	}
 	if _, err := d.mesh.ReadCircle(ctx); err != nil || d.mesh.IsMember(p) {
 		return err
 	}
-	if device, _ := roster.Device(p); d.proven.Has(p) && !d.Shuns(device) {
+	if device, _ := roster.Device(p); d.carrier.Proven().Has(p) && !d.Shuns(device) {
 		return nil
 	}
 	return errNoMember
@@ -123,7 +119,7 @@ func (d *privateDoc) recordRemoval(ctx context.Context, st *stream.Stream, from 
 		}
 		d.replica.set.NoteChanged()
 	}
-	return errRemoved
+	return station.ErrRemoved
 }
 
 // unseenOf returns the first unseenMax amendments that the document lacks.
@@ -140,7 +136,7 @@ func unseenOf(s *stored.State, amendments []block.Block) (list []block.Block) {
 // It returns the document if the peer is a member.
 func (x *privateShelf) respond(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
 	r := x.replica
-	defer r.releaseServeSlot(from)
+	defer r.station.ReleaseServeSlot(from)
 	data, err := st.Rest(wire.PrivateRequestSizeMax)
 	var d *Doc
 	switch {
@@ -192,11 +188,11 @@ func (x *privateShelf) answer(ctx context.Context, st *stream.Stream, from peer.
 		r.set.Counts.Served.Add(1)
 		switch req.Kind {
 		case wire.Survey:
-			return d.answerSurvey(ctx, st, req.Ranges)
+			return d.carrier.AnswerSurvey(ctx, st, req.Ranges)
 		case wire.Push:
 			return d.answerPush(ctx, st, from, req.Have)
 		}
-		return d.send(ctx, st, from, req)
+		return d.carrier.Send(ctx, st, from, req)
 	})
 
 	switch {
@@ -252,7 +248,7 @@ func (d *privateDoc) admit(ctx context.Context, st *stream.Stream, from peer.ID,
 	})
 	switch {
 	case err == nil && role > commit.None && !d.Shuns(client):
-		d.proven.Add(from)
+		d.carrier.Proven().Add(from)
 		return true
 	case err == nil && removal != nil:
 		if _, err := st.Write(wire.AppendAmendments([]byte{byte(wire.Refused)}, removal)); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -157,11 +158,11 @@ func (m *reporter) Leaves() bool { return m.leaves }
 
 func (m *reporter) isConnected() bool {
 	r := m.of.replica
-	return r.Online() && redial.Connected(r.o.Host, m.peer)
+	return r.station.Online() && redial.Connected(r.o.Host, m.peer)
 }
 
 func (m *reporter) Dial(ctx context.Context) {
-	if r := m.of.replica; r.Online() {
+	if r := m.of.replica; r.station.Online() {
 		_ = r.mesh.Search(ctx, m.device, peer.AddrInfo{ID: m.peer}) // the connection shows the outcome
 	}
 }
@@ -182,11 +183,11 @@ func (m *reporter) Ask(ctx context.Context) (online bool) {
 		m.report, err = r.mesh.RequestReport(ctx, m.device)
 		return err
 	}
-	err := retry.Do(ctx, retry.PauseMax, isBusy, func() error { return redial.Across(ctx, r.o.Host, m.peer, request) })
+	err := retry.Do(ctx, retry.PauseMax, station.IsBusy, func() error { return redial.Across(ctx, r.o.Host, m.peer, request) })
 	m.reported = err == nil
 
 	switch {
-	case err == nil, isBusy(err), ctx.Err() != nil:
+	case err == nil, station.IsBusy(err), ctx.Err() != nil:
 		return true
 	case m.isConnected(): // a node that has turned its sync off refuses the stream
 		return !errors.Is(err, network.ErrReset) && !redial.Unsupported(err)
@@ -230,12 +231,12 @@ func (m *reporter) Pull(ctx context.Context, doc commit.ID) (moved bool, err err
 	moved = moved || redial.HeardSince(r.o.Host, m.peer, began.Add(stream.IdleTimeout/2))
 
 	version, _ := r.mesh.Reported(m.report, doc)
-	hasNone := isDenied(err) && version == wire.Digest{}
+	hasNone := station.IsDenied(err) && version == wire.Digest{}
 	final := []error{ErrOffline, ErrDamaged, errStaleBase, crdt.ErrInvalid, wire.ErrMalformed, wire.ErrLimit}
 	switch {
 	case hasNone, errors.Is(err, errForeign):
 		return moved, nil
-	case isDenied(err), slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) }):
+	case station.IsDenied(err), slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) }):
 		return moved, fmt.Errorf("%w: %w", catchup.ErrFinal, err)
 	}
 	return moved, err
@@ -243,7 +244,7 @@ func (m *reporter) Pull(ctx context.Context, doc commit.ID) (moved bool, err err
 
 func (m *reporter) pull(ctx context.Context, doc commit.ID) (moved bool, _ error) {
 	c := m.of
-	if !c.replica.Online() {
+	if !c.replica.station.Online() {
 		return false, ErrOffline
 	}
 
@@ -258,8 +259,8 @@ func (m *reporter) pull(ctx context.Context, doc commit.ID) (moved bool, _ error
 			return false, w.fetchFrom(ctx, m.peer, doc, c.signer)
 		}
 		if !d.mesh.IsMember(m.peer) { // the index names it, and this copy is older
-			d.proven.Add(m.peer)
+			d.carrier.Proven().Add(m.peer)
 		}
 	}
-	return source{doc: d.Doc, from: m.peer, signer: c.signer}.pullToEnd(ctx)
+	return d.carrier.From(m.peer, c.signer).PullToEnd(ctx)
 }

@@ -42,7 +42,7 @@ type attempts map[commit.ID]time.Time
 // commit that cancels a horizon.
 func (r *Replica) autoCompact(ctx context.Context) {
 	c := compactor{replica: r, namings: make(attempts), drops: make(attempts)}
-	r.online.WhileOnline(ctx, func(ctx context.Context) {
+	r.station.Switch.WhileOnline(ctx, func(ctx context.Context) {
 		for backoff.Sleep(ctx, namePeriod/2+rand.N(namePeriod)) {
 			c.dropDue(ctx)
 			for _, d := range r.private.loaded() {

@@ -8,13 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
-	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 const (
@@ -209,12 +206,12 @@ func (d *privateDoc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (cr
 // dropWithMembersBase compacts without a key. The digest that the writers have voted for proves the base.
 func (d *privateDoc) dropWithMembersBase(ctx context.Context) (forgotten int, err error) {
 	circle, err := d.mesh.ReadCircle(ctx)
-	if err != nil || circle.Len() == 0 || !d.replica.Online() {
+	if err != nil || circle.Len() == 0 || !d.replica.station.Online() {
 		return 0, err
 	}
 	for _, p := range d.mesh.Reachable(ctx, circle) {
 		var base *crdt.Base
-		err := d.replica.withSlot(ctx, func() (err error) { base, err = d.fetchBase(ctx, p); return err })
+		err := d.replica.station.WithSlot(ctx, func() (err error) { base, err = d.carrier.FetchBase(ctx, p); return err })
 		if err != nil {
 			d.replica.log.Info("fetch base of document", "doc", d.id, "peer", p, "err", err)
 		}
@@ -226,12 +223,6 @@ func (d *privateDoc) dropWithMembersBase(ctx context.Context) (forgotten int, er
 		}
 	}
 	return 0, ctx.Err()
-}
-
-// fetchBase returns the base with which a member's history begins, or nil.
-func (d *privateDoc) fetchBase(ctx context.Context, from peer.ID) (base *crdt.Base, err error) {
-	err = source{doc: d.Doc, from: from}.pullWhole(ctx, func(s wire.Section) (bool, error) { base = s.Base; return false, nil })
-	return base, err
 }
 
 // maintainHorizonSoon schedules maintainHorizon if this node owes a vote, a horizon has newly taken effect, or a
@@ -250,7 +241,7 @@ func (d *privateDoc) maintainHorizonSoon(s *stored.State) {
 	if !hasWork || w.scheduledAt == s.Tip.End {
 		return
 	}
-	if !d.replica.background(func(ctx context.Context) { d.maintainHorizon(ctx, due || unseen) }) {
+	if !d.replica.station.Background(func(ctx context.Context) { d.maintainHorizon(ctx, due || unseen) }) {
 		return
 	}
 	w.scheduledAt = s.Tip.End

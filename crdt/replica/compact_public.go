@@ -6,11 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
@@ -110,36 +107,3 @@ func advanceHorizon(c *stored.Change) error {
 	}
 	return err
 }
-
-func (d *publicDoc) absorbInTurn(ctx context.Context, turn stored.Turn, from peer.ID, b *candidate, h store.History) (applied int, err error) {
-	var how relation
-	var tip store.Tip
-	look := func(s *stored.State) error { how, tip = b.relationTo(s.Core), s.Tip; return nil }
-	if err := turn.Use(ctx, look); err != nil {
-		return 0, err
-	}
-	switch how {
-	case overlapping:
-		report, err := turn.Integrate(ctx, from, h.Blocks, h.Heads)
-		return len(report.Applied), err
-	case newer:
-		return len(h.Blocks), turn.Replace(context.WithoutCancel(ctx), tip, h, stored.Compacted) // a cancellation must not leave it half done
-	}
-	return 0, nil
-}
-
-func (b *candidate) relationTo(local *crdt.Doc) relation {
-	if b.base == nil || local.Has(b.base.At) {
-		return overlapping
-	}
-	if origin, err := local.Origin(); err == nil && b.core.Has(origin.At) {
-		return overlapping
-	}
-	if b.core.Outranks(local) {
-		return newer
-	}
-	return older
-}
-
-// strands is never true: a head that needs compacted history is excluded.
-func (d *publicDoc) strands(*crdt.Doc, []crdt.Head) bool { return false }

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -83,7 +84,7 @@ func (d *privateDoc) deliver(ctx context.Context, heads []commit.ID) error {
 	for n := 0; ; n++ {
 		// Each round reads the members again, since they may have changed. Without any there is no receiver, unless a
 		// keeper is about to be added.
-		online, flipped := r.online.State()
+		online, flipped := r.station.Switch.State()
 		awaitsKeeper := r.keeperClient.Adding(d.id)
 		circle, err := d.mesh.ReadCircle(ctx)
 		err = errors.Join(err, d.stored.CheckRemoved(), ctx.Err())
@@ -155,7 +156,7 @@ func (d *privateDoc) deliverTo(ctx context.Context, to peer.ID, heads []commit.I
 	if err != nil || role < commit.Write {
 		return err
 	}
-	err = retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, to); return err })
+	err = retry.Do(ctx, stream.IdleTimeout, station.IsBusy, func() error { _, err := d.carrier.Pull(ctx, to); return err })
 	if err != nil { // the member has the commits all the same
 		d.replica.log.Debug("pull after a delivery", "doc", d.id, "peer", to, "err", err)
 	}
@@ -263,7 +264,7 @@ func (d *privateDoc) syncReachable(ctx context.Context) error {
 	switch {
 	case err != nil || circle.Len() == 0:
 		return err
-	case !d.replica.Online():
+	case !d.replica.station.Online():
 		return fmt.Errorf("%w: %w", ErrUnreachable, ErrOffline)
 	}
 
@@ -279,7 +280,7 @@ func (d *privateDoc) syncReachable(ctx context.Context) error {
 	// One success is enough, unless a peer earlier in the list has proven this device's removal.
 	failure := ErrUnreachable
 	for _, err := range errs {
-		if err == nil || errors.Is(err, errRemoved) {
+		if err == nil || errors.Is(err, station.ErrRemoved) {
 			return err
 		}
 		failure = fmt.Errorf("%w: %w", ErrUnreachable, err)
@@ -291,7 +292,7 @@ func (d *privateDoc) syncReachable(ctx context.Context) error {
 }
 
 func (d *privateDoc) syncWith(ctx context.Context, p peer.ID) error {
-	if err := retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := d.pull(ctx, p); return err }); err != nil {
+	if err := retry.Do(ctx, stream.IdleTimeout, station.IsBusy, func() error { _, err := d.carrier.Pull(ctx, p); return err }); err != nil {
 		return err
 	}
 	heads, err := d.stored.Heads(ctx)
@@ -305,13 +306,13 @@ func (d *privateDoc) syncWith(ctx context.Context, p peer.ID) error {
 func (d *privateDoc) push(ctx context.Context, to peer.ID, heads []commit.ID) error {
 	request := wire.Request{Kind: wire.Push, Have: heads[:min(len(heads), wire.LandmarksMax)]}
 	once := func() error {
-		st, err := d.requestOK(ctx, nil, to, request)
+		st, err := d.carrier.RequestOK(ctx, nil, to, request)
 		if err == nil {
 			st.Release()
 		}
 		return err
 	}
-	err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return redial.Across(ctx, d.replica.o.Host, to, once) })
+	err := retry.Do(ctx, stream.Timeout, station.IsBusy, func() error { return redial.Across(ctx, d.replica.o.Host, to, once) })
 	if err != nil {
 		return fmt.Errorf("push %s to %s: %w", d.id, to, err)
 	}

@@ -1,10 +1,8 @@
 package replica
 
 import (
-	"sync/atomic"
-
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 )
@@ -18,9 +16,7 @@ type Doc struct {
 	version version
 	syncer  syncer.Syncer
 
-	pullers       pullers
-	proven        proven.Set
-	completePulls atomic.Uint64 // counts the complete pulls from members
+	carrier *carrier.Doc
 }
 
 // newDoc returns a document that the replica does not list yet.

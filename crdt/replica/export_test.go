@@ -8,12 +8,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // Pull pulls from a peer.
 func (d *Doc) Pull(ctx context.Context, from peer.ID) error {
-	_, err := d.pull(ctx, from)
+	_, err := d.carrier.Pull(ctx, from)
 	return err
 }
 
@@ -23,8 +24,8 @@ func (d *Doc) Receive(ctx context.Context, blocks []block.Block, heads ...crdt.H
 	return err
 }
 
-// ServesPeerMax is servesPeerMax.
-const ServesPeerMax = servesPeerMax
+// ServesPeerMax is ServesPeerMax.
+const ServesPeerMax = station.ServesPeerMax
 
 // Break makes the state in memory one at which everything panics, as memory that fails would.
 func (d *Doc) Break() {

@@ -38,12 +38,12 @@ func (h handle) Introduce(ctx context.Context, who peer.AddrInfo) error {
 }
 
 func (h handle) Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error {
-	return local{h.Doc}.Read(ctx, f)
+	return h.stored.Read(ctx, f)
 }
 
 func (h handle) PullProven(ctx context.Context, from peer.ID) error {
-	h.proven.Add(from)
-	_, err := h.pull(ctx, from)
+	h.carrier.Proven().Add(from)
+	_, err := h.carrier.Pull(ctx, from)
 	return err
 }
 
@@ -124,7 +124,7 @@ func (v view[D]) Ensure(ctx context.Context, id commit.ID, h store.History) (D, 
 
 func (v view[D]) Fetch(ctx context.Context, id commit.ID, name string, from peer.ID, amendments []commit.ID) error {
 	_, err := v.r.obtain(ctx, id, v.r.freeName(name, id), func(d *privateDoc, isNew bool) error {
-		err := d.fetch(ctx, nil, peer.AddrInfo{ID: from})
+		err := d.carrier.Fetch(ctx, nil, peer.AddrInfo{ID: from})
 		if isNew && len(amendments) > 0 { // also after a failure: a base may have arrived
 			err = cmp.Or(d.checkHeads(ctx, from, amendments), err)
 		}

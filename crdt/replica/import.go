@@ -7,6 +7,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/candidate"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 )
@@ -38,7 +39,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 		}
 		return nil, fmt.Errorf("import %s as %q: the document already exists as %q: %w", a.Doc, HideTickets(name), d.name, ErrName)
 	}
-	if _, err := d.absorb(stored.BlameArchive(ctx), "", b); err != nil {
+	if _, err := candidate.Absorb(stored.BlameArchive(ctx), &d.stored, "", b); err != nil {
 		return nil, fmt.Errorf("import %s: nothing was changed: %w", d.id, err)
 	}
 	d.syncer.AnnounceSoon()
@@ -47,11 +48,11 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 
 // ensureArchive verifies an archive, and adds its document if that is new. Otherwise the caller must pass the candidate
 // to absorb.
-func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name string) (d *Doc, b *candidate, created bool, err error) {
-	if err := guardArchive(a, func() (err error) { b, err = r.verify(a); return err }); err != nil {
+func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name string) (d *Doc, b *candidate.Candidate, created bool, err error) {
+	if err := guardArchive(a, func() (err error) { b, err = candidate.FromArchive(r.set, a); return err }); err != nil {
 		return nil, nil, false, err
 	}
-	h, err := b.history()
+	h, err := b.History()
 	if err == nil && h.Private {
 		err = r.dropPlaceholder(ctx, a.Doc)
 	}
@@ -60,7 +61,7 @@ func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name st
 	}
 	d, created, err = r.ensure(ctx, a.Doc, name, h)
 	if created {
-		err = d.saveCheckpoints(context.WithoutCancel(ctx), b)
+		err = candidate.SaveCheckpoints(context.WithoutCancel(ctx), &d.stored, b)
 	}
 	return d, b, created, err
 }
@@ -74,24 +75,6 @@ func readArchive(ctx context.Context, in io.Reader) (a *archive.Archive, err err
 		return nil, fmt.Errorf("import: nothing was changed: %w", ctx.Err()) // the archive is not at fault
 	}
 	return a, err
-}
-
-// verify applies an archive to an empty document, which checks that it is whole and authentic.
-func (r *Replica) verify(a *archive.Archive) (b *candidate, err error) {
-	b = &candidate{base: a.Base, signed: a.Heads, blocks: stored.NewBlockCache(r.store)}
-	b.blocks.Keep(a.Blocks...)
-	if b.core, err = a.Open(r.author, b.blocks); err != nil {
-		return nil, err
-	}
-	report, err := a.Import(b.core)
-	if err != nil {
-		return nil, err
-	}
-	if rejected := stored.Invalid(report); len(rejected) > 0 {
-		return nil, fmt.Errorf("import %s: %w: %w", a.Doc, archive.ErrIncomplete, rejected[0].Err)
-	}
-	b.applied = report.Applied
-	return b, nil
 }
 
 // guardArchive calls f, which reads an archive, and turns a panic into a DamagedError. a may be nil.

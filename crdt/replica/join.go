@@ -2,16 +2,15 @@ package replica
 
 import (
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"slices"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -49,7 +48,7 @@ func (r *Replica) Join(ctx context.Context, t Ticket, name string) (_ *Doc, err 
 }
 
 func (r *Replica) join(ctx context.Context, t Ticket, name string) (*Doc, error) {
-	if !r.Online() {
+	if !r.station.Online() {
 		return nil, fmt.Errorf("join document %s: %w", t.Doc, ErrOffline)
 	}
 	return r.shelf(t.Encrypted).join(ctx, t, name)
@@ -60,40 +59,31 @@ func (r *Replica) isFinalFailure(ctx context.Context, t Ticket, err error) bool 
 	if err == nil {
 		return false
 	}
-	if isRefusal(err) || errors.Is(err, ErrInUpdate) || errors.Is(err, errGaveUp) || ctx.Err() != nil {
+	if carrier.IsRefusal(err) || errors.Is(err, ErrInUpdate) || errors.Is(err, carrier.ErrGaveUp) || ctx.Err() != nil {
 		return true
 	}
 	return t.Secret != nil && t.Peer.ID == r.o.Host.ID() // this node is the issuer
-}
-
-// isRefusal reports whether err is an issuer's final refusal of a ticket.
-func isRefusal(err error) bool {
-	var answer *StatusError
-	if errors.As(err, &answer) && answer.Status == wire.Unknown {
-		return true
-	}
-	return errors.Is(err, ErrRedeemed)
 }
 
 // presentTicket connects to a ticket's issuer, and redeems the ticket if it has a secret. It retries a busy issuer for
 // as long as the pulls that occupy it can take.
 func (d *Doc) presentTicket(ctx context.Context, t Ticket) error {
 	r := d.replica
-	return retry.Do(ctx, stream.Timeout, isBusy, func() error {
-		if err := d.connect(ctx, t.Peer); err != nil {
+	return retry.Do(ctx, stream.Timeout, station.IsBusy, func() error {
+		if err := d.carrier.Connect(ctx, t.Peer); err != nil {
 			return fmt.Errorf("join document %s: %w", t.Doc, err)
 		}
 		if t.Secret == nil {
 			return nil
 		}
-		redeem := func() error { return r.withSlot(ctx, func() error { return d.requestRole(ctx, t) }) }
-		return d.withReconnect(ctx, t.Peer, func() (bool, error) { return false, redial.Across(ctx, r.o.Host, t.Peer.ID, redeem) })
+		redeem := func() error { return r.station.WithSlot(ctx, func() error { return d.requestRole(ctx, t) }) }
+		return d.carrier.WithReconnect(ctx, t.Peer, func() (bool, error) { return false, redial.Across(ctx, r.o.Host, t.Peer.ID, redeem) })
 	})
 }
 
 // requestRole shows a ticket's secret to its issuer.
 func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
-	st, status, err := d.request(ctx, nil, t.Peer.ID, d.version.redemption(*t.Secret))
+	st, status, err := d.carrier.Request(ctx, nil, t.Peer.ID, d.version.redemption(*t.Secret))
 	if err != nil {
 		return fmt.Errorf("redeem ticket for %s: %w", t.Doc, err)
 	}
@@ -107,21 +97,6 @@ func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
 		err = &StatusError{t.Peer.ID, status}
 	}
 	return fmt.Errorf("redeem ticket for %s: %w", t.Doc, err)
-}
-
-// fetch remembers a peer, such as a ticket's issuer, pulls the document from it, and waits for the first commit. For
-// signer, see Doc.request.
-func (d *Doc) fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.AddrInfo) error {
-	d.proven.Add(from.ID)
-	if err := d.syncer.Remember(ctx, from); err != nil {
-		return fmt.Errorf("join document %s: %w", d.id, err)
-	}
-	x := source{doc: d, from: from.ID, signer: signer}
-	pull := func() (bool, error) { return x.pullToEnd(ctx) }
-	if err := retry.Do(ctx, stream.Timeout, isBusy, func() error { return d.withReconnect(ctx, from, pull) }); err != nil {
-		return err
-	}
-	return d.stored.AwaitFirstCommit(ctx)
 }
 
 // ErrRolePending accompanies [crdt.ErrRole] from an edit while the ticket is [TicketPending].

@@ -7,22 +7,17 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/wire"
-	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
-
-// supplierDialTime is how long a member other than the ticket's issuer gets to accept a connection.
-const supplierDialTime = 10 * time.Second
 
 // errStaleBase means that a member has sent a compacted history that the ticket does not confirm.
 var errStaleBase = errors.New("its compacted history lacks changes of membership that the ticket names; try again when the issuer is online")
@@ -52,12 +47,12 @@ func (x *privateShelf) join(ctx context.Context, t Ticket, name string) (*Doc, e
 	// Fetch from the issuer, and failing that from the other members that the ticket names.
 	joined, err := r.obtain(ctx, t.Doc, name, func(d *privateDoc, isNew bool) error {
 		if away == nil {
-			away = d.fetch(ctx, nil, t.Peer)
+			away = d.carrier.Fetch(ctx, nil, t.Peer)
 		}
 		if away != nil && ctx.Err() == nil {
 			away = d.fetchFromOthers(ctx, t, away, isNew)
 		}
-		if isRefusal(away) {
+		if carrier.IsRefusal(away) {
 			return fmt.Errorf("%w; the ticket may be for another device, or this one was removed: %w", away, crdt.ErrRole)
 		}
 		if err := cmp.Or(away, d.checkMember(ctx)); err != nil {
@@ -81,7 +76,7 @@ func (d *privateDoc) fetchFromOthers(ctx context.Context, t Ticket, away error, 
 		if p.ID == d.replica.o.Host.ID() {
 			continue
 		}
-		err := d.replica.withPeer(ctx, p, func() error { return d.fetch(ctx, nil, p) })
+		err := d.replica.station.WithPeer(ctx, p, func() error { return d.carrier.Fetch(ctx, nil, p) })
 		if isNew { // also after a failure: a base may have arrived
 			if err := d.checkHeads(ctx, p.ID, t.Heads); err != nil {
 				return err
@@ -92,33 +87,10 @@ func (d *privateDoc) fetchFromOthers(ctx context.Context, t Ticket, away error, 
 		}
 		away = fmt.Errorf("%w; member %s: %v", away, p.ID, err) // only the issuer's error is wrapped, since the caller branches on it
 	}
-	if !isNew && !isRefusal(away) && d.Redeemed(ctx, t) {
+	if !isNew && !carrier.IsRefusal(away) && d.Redeemed(ctx, t) {
 		return nil // the document is here already, and syncs when a member appears
 	}
 	return away
-}
-
-// withPeer connects to a peer and makes a request. It does both again if the request has found an earlier connection
-// dead, as after the peer's crash and restart.
-func (r *Replica) withPeer(ctx context.Context, p peer.AddrInfo, request func() error) error {
-	earlier := r.o.Host.Network().ConnsToPeer(p.ID)
-	attempt := func() error {
-		if err := r.dial(ctx, p); err != nil {
-			return err
-		}
-		return request()
-	}
-	err := attempt()
-	if err != nil && ctx.Err() == nil && slices.ContainsFunc(earlier, network.Conn.IsClosed) {
-		return attempt()
-	}
-	return err
-}
-
-func (r *Replica) dial(ctx context.Context, p peer.AddrInfo) error {
-	ctx, cancel := context.WithTimeout(ctx, supplierDialTime)
-	defer cancel()
-	return redial.Connect(ctx, r.o.Host, p)
 }
 
 // checkHeads refuses a base that was made on an older membership than the issuer's. A complete history proves itself.

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -72,7 +73,7 @@ func asPublic(doc *Doc) (*publicDoc, error) {
 // as away too. If other members supply it instead, the ticket is held for later.
 func (d *publicDoc) finishJoin(ctx context.Context, t Ticket, away error, isNew bool) error {
 	if away == nil {
-		away = d.fetch(ctx, nil, t.Peer)
+		away = d.carrier.Fetch(ctx, nil, t.Peer)
 	}
 	switch {
 	case away == nil && t.Secret == nil:
@@ -103,7 +104,7 @@ func (d *publicDoc) waitForOthers(ctx context.Context, away error, isNew bool) e
 	if err := d.stored.AwaitFirstCommit(first); err != nil {
 		return fmt.Errorf("%w; and no other member was found: %w", away, err)
 	}
-	for had, end := 0, (time.Time{}); isNew && d.completePulls.Load() == 0; {
+	for had, end := 0, (time.Time{}); isNew && d.carrier.CompletePulls() == 0; {
 		has, err := stored.Query(ctx, &d.stored, func(s *stored.State) int { return s.Core.Len() })
 		if err != nil {
 			return err
@@ -151,9 +152,9 @@ func (d *publicDoc) redeemHeld(ctx context.Context, text string) (refused bool, 
 		return false, err
 	}
 	if err := d.presentTicket(ctx, t); err != nil {
-		return isRefusal(err), err
+		return carrier.IsRefusal(err), err
 	}
-	return false, d.fetch(ctx, nil, t.Peer)
+	return false, d.carrier.Fetch(ctx, nil, t.Peer)
 }
 
 func (d *publicDoc) ticketState(ctx context.Context) (TicketState, error) {

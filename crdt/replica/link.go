@@ -50,7 +50,7 @@ func (r *Replica) linking(ctx context.Context, f func(context.Context) error) er
 // Any holder of the ticket can become that device.
 func (r *Replica) Link(ctx context.Context, name string) (t Ticket, err error) {
 	err = r.linking(ctx, func(ctx context.Context) error {
-		if !r.Online() {
+		if !r.station.Online() {
 			return ErrOffline
 		}
 		return r.links.Invite(ctx, name, func(index linked.Doc) (err error) {
@@ -99,7 +99,7 @@ func (r *Replica) joinLink(ctx context.Context, t Ticket, name string) (index *D
 	switch {
 	case !t.Link || !t.Encrypted || t.Secret == nil || t.Peer.ID == "":
 		return nil, fmt.Errorf("%w that links devices: get one from the other device (device link, Replica.Link)", ErrTicket)
-	case !r.Online():
+	case !r.station.Online():
 		return nil, ErrOffline
 	case t.Peer.ID == r.o.Host.ID():
 		return nil, fmt.Errorf("%w for this device, which issued it: use it on the other one", ErrTicket)

@@ -32,14 +32,6 @@ type Introducer interface {
 	Forget(ctx context.Context, topic string) error
 }
 
-// recordPeer remembers a peer that has proven to know the document. A failure is only logged, since the peer soon
-// proves it again.
-func (d *Doc) recordPeer(ctx context.Context, p peer.ID) {
-	if err := d.syncer.Remember(ctx, peer.AddrInfo{ID: p}); err != nil && ctx.Err() == nil {
-		d.replica.log.Info("record peer of document", "doc", d.id, "peer", p, "err", err)
-	}
-}
-
 // forgetPeers removes the recorded peers of a forgotten document. A failure is only logged, since the Introducer
 // removes stale records later by itself.
 func (d *Doc) forgetPeers(ctx context.Context) {

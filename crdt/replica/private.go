@@ -9,9 +9,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
@@ -39,7 +39,9 @@ type privateDoc struct {
 func (x *privateShelf) open(doc *Doc) (version, syncer.Syncer) {
 	d := &privateDoc{Doc: doc}
 	d.stored.Init(x.replica.set, stored.Entry{ID: d.id, Name: d.name, Private: true}, d)
-	d.mesh = x.replica.mesh.NewDoc(doc.forSyncer())
+	d.carrier = carrier.New(&d.stored, &x.replica.station)
+	d.mesh = x.replica.mesh.NewDoc(d.carrier)
+	d.carrier.Bind(d, d.mesh)
 	return d, d.mesh
 }
 
@@ -78,27 +80,12 @@ func (x *privateShelf) only(docs []*Doc) (list []*privateDoc) {
 func (x *privateShelf) meshOptions() meshsync.Options {
 	r := x.replica
 	return meshsync.Options{
-		Key: r.o.Key, Host: r.o.Host, Locator: r.o.Locator, Interval: r.o.Interval,
-		Store: r.store, Addresses: r.addresses, Counts: &r.set.Counts, Logger: r.log,
-		Find: x.findMesh, IndexOf: x.indexOf, DocsLock: r.set.ListLock, MembersChanged: r.set.NoteChanged, Lacking: x.offerAgain,
-		Alive: r.set.Alive, Online: r.Online, Running: r.runs.Load, Background: r.background, Lingering: r.lingering,
-		IsBusy: isBusy, IsDenied: isDenied, OnFault: r.o.OnFault,
-		Request: func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, wire.Status, error) {
-			return r.exchange(ctx, to, wire.PrivateProtocol, request)
-		},
+		Set: r.set, Station: &r.station, Addresses: r.addresses, Relations: x, Locator: r.o.Locator, Interval: r.o.Interval,
 	}
 }
 
-// findMesh returns the syncer of the document with a topic, or nil.
-func (x *privateShelf) findMesh(topic [32]byte) *meshsync.Doc {
-	if d := x.find(topic); d != nil {
-		return d.mesh
-	}
-	return nil
-}
-
-// indexOf returns the index of a document's workspace, or the zero ID.
-func (x *privateShelf) indexOf(ctx context.Context, doc commit.ID) commit.ID {
+// IndexOf returns the index of a document's workspace, or the zero ID.
+func (x *privateShelf) IndexOf(ctx context.Context, doc commit.ID) commit.ID {
 	if d := x.replica.byID(doc); d != nil {
 		if w := d.findWorkspace(ctx); w != nil {
 			return w.index.id
@@ -107,8 +94,8 @@ func (x *privateShelf) indexOf(ctx context.Context, doc commit.ID) commit.ID {
 	return commit.ID{}
 }
 
-// offerAgain offers a document to a member that lacks it, if that is a keeper.
-func (x *privateShelf) offerAgain(doc commit.ID, member commit.Author) {
+// OfferAgain offers a document to a member that lacks it, if that is a keeper.
+func (x *privateShelf) OfferAgain(doc commit.ID, member commit.Author) {
 	r := x.replica
 	if d := x.find(wire.Topic(doc)); d != nil {
 		r.set.Spawn(func() { r.keeperClient.OfferAgain(handle{d.Doc}, member) })
@@ -174,7 +161,7 @@ func (d *privateDoc) RemovedBy() (commit.Author, bool) {
 // roster does not name it yet.
 func (d *privateDoc) introduce(ctx context.Context, who peer.AddrInfo) error {
 	if !d.mesh.IsMember(who.ID) {
-		d.proven.Add(who.ID)
+		d.carrier.Proven().Add(who.ID)
 	}
 	return d.mesh.Remember(ctx, who)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/held"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
@@ -37,7 +38,9 @@ func (x *publicShelf) open(doc *Doc) (version, syncer.Syncer) {
 	d := &publicDoc{Doc: doc}
 	d.stored.Init(r.set, stored.Entry{ID: d.id, Name: d.name}, d)
 	d.held = held.New(held.Options{Doc: d.id, Store: r.store, Logger: r.log, DocsLock: r.set.ListLock, Alive: d.stored.Alive, Redeem: d.redeemHeld})
-	d.topic = topicsync.New(x.topicOptions(), d.forSyncer(), d.held)
+	d.carrier = carrier.New(&d.stored, &r.station)
+	d.topic = topicsync.New(x.topicOptions(), d.carrier, d.held)
+	d.carrier.Bind(d, d.topic)
 	return d, d.topic
 }
 
@@ -55,8 +58,8 @@ func (x *publicShelf) beforeCreate() error { return nil }
 func (x *publicShelf) topicOptions() topicsync.Options {
 	r := x.replica
 	o := topicsync.Options{
-		Host: r.o.Host, Switch: &r.online, Interval: r.o.Interval, Hello: x.hello,
-		IsBusy: isBusy, OnFault: r.o.OnFault, Counts: &r.set.Counts, Logger: r.log,
+		Host: r.o.Host, Switch: &r.station.Switch, Interval: r.o.Interval, Hello: x.hello,
+		OnFault: r.o.OnFault, Counts: &r.set.Counts, Logger: r.log,
 	}
 	if r.o.Topics != nil {
 		o.Join = x.joinTopic
@@ -85,7 +88,7 @@ func (t joinedTopic) Next(ctx context.Context) (topicsync.Message, error) {
 
 // hello asks a peer for its proof that it knows a document's ID. Any status but OK is a *StatusError.
 func (x *publicShelf) hello(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, error) {
-	st, status, err := x.replica.exchange(ctx, to, wire.HelloProtocol, request)
+	st, status, err := x.replica.station.Exchange(ctx, to, wire.HelloProtocol, request)
 	if err == nil && status != wire.OK {
 		st.Release()
 		return nil, &StatusError{to, status}
@@ -97,7 +100,7 @@ func (x *publicShelf) hello(ctx context.Context, to peer.ID, request []byte) (*s
 // document that the peer has proven to know, or nil.
 func (x *publicShelf) respond(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
 	r := x.replica
-	defer r.releaseServeSlot(from)
+	defer r.station.ReleaseServeSlot(from)
 	data, err := st.Rest(wire.RequestSizeMax)
 	if err != nil {
 		st.Abort()
@@ -131,9 +134,9 @@ func (x *publicShelf) respond(ctx context.Context, st *stream.Stream, from peer.
 		case wire.Redeem:
 			return d.redeem(ctx, st, from, req.Secret)
 		case wire.Survey:
-			return d.answerSurvey(ctx, st, req.Ranges)
+			return d.carrier.AnswerSurvey(ctx, st, req.Ranges)
 		}
-		return d.send(ctx, st, from, req)
+		return d.carrier.Send(ctx, st, from, req)
 	})
 	if err != nil && !errors.Is(err, stream.ErrLate) {
 		r.log.Info("serve document", "doc", d.id, "peer", from, "err", err)
@@ -149,9 +152,9 @@ func (d *publicDoc) shelve() {
 
 // start starts the document's sync, if Run is active. The replica's mu is held.
 func (d *publicDoc) start() {
-	if start := d.replica.start; start != nil {
-		done := d.stored.AddTask()
-		start(func(ctx context.Context) { defer done(); d.topic.Run(ctx) })
+	done := d.stored.AddTask()
+	if !d.replica.station.Background(func(ctx context.Context) { defer done(); d.topic.Run(ctx) }) {
+		done()
 	}
 }
 
@@ -162,9 +165,9 @@ func (d *publicDoc) unshelve() {
 	delete(r.public.byTopic, wire.Topic(d.id))
 }
 
-// sendRequest ignores the signer, since the document's ID is the only proof.
-func (d *publicDoc) sendRequest(ctx context.Context, _ ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
-	return d.replica.exchange(ctx, to, wire.Protocol, req.Append(nil))
+// SendRequest ignores the signer, since the document's ID is the only proof.
+func (d *publicDoc) SendRequest(ctx context.Context, _ ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
+	return d.replica.station.Exchange(ctx, to, wire.Protocol, req.Append(nil))
 }
 
 // Version 1 has no catalog, keepers or linked devices to inform, and its topic forwards announcements by itself.

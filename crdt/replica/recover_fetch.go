@@ -14,9 +14,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -42,7 +44,7 @@ func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions
 			return nil, cmp.Or(ctx.Err(), errNoRecoveryKey)
 		}
 		return p, p.askMembers(ctx, signer, heard)
-	case !r.Online():
+	case !r.station.Online():
 		return nil, ErrOffline
 	}
 
@@ -51,8 +53,8 @@ func (r *Replica) fetchAs(ctx context.Context, key RecoveryKey, o RecoverOptions
 	return r.obtain(ctx, o.Doc, o.Name, func(d *privateDoc, isNew bool) error {
 		var failures []error
 		for _, p := range o.From {
-			err := r.withPeer(ctx, clonePeer(p), func() error { return d.fetch(ctx, signer, clonePeer(p)) })
-			if isRefusal(err) {
+			err := r.station.WithPeer(ctx, clonePeer(p), func() error { return d.carrier.Fetch(ctx, signer, clonePeer(p)) })
+			if carrier.IsRefusal(err) {
 				err = fmt.Errorf("%w, or the peer lacks the document: %w", ErrRecoveryKey, err)
 			}
 			if device, _ := roster.Device(p.ID); err == nil {
@@ -87,7 +89,7 @@ func (a answers) count() (n int) {
 // member that was removed or offline, and each answer may name further members.
 func (d *privateDoc) askMembers(ctx context.Context, signer ed25519.PrivateKey, heard answers) error {
 	r := d.replica
-	for round := 0; round < askRoundsMax && r.Online(); round++ {
+	for round := 0; round < askRoundsMax && r.station.Online(); round++ {
 		// Only a member records the keepers' addresses.
 		keepers, err := stored.Query(ctx, &d.stored, func(s *stored.State) map[commit.Author][]string { return keep.Addrs(s.Core.Amendments()) })
 		if err != nil {
@@ -119,8 +121,8 @@ func (d *privateDoc) askMember(ctx context.Context, signer ed25519.PrivateKey, d
 	if !redial.Connected(r.o.Host, p.ID) {
 		return ErrUnreachable
 	}
-	x := source{doc: d.Doc, from: p.ID, signer: signer}
-	return retry.Do(ctx, stream.IdleTimeout, isBusy, func() error { _, err := x.pull(ctx); return err })
+	x := d.carrier.From(p.ID, signer)
+	return retry.Do(ctx, stream.IdleTimeout, station.IsBusy, func() error { _, err := x.Pull(ctx); return err })
 }
 
 // silent returns the other members and keepers that have not answered.
@@ -136,7 +138,7 @@ func (r *Replica) ListRecoverable(ctx context.Context, key RecoveryKey, from pee
 		return nil, err
 	}
 	defer admitted.End(&err)
-	if !r.Online() {
+	if !r.station.Online() {
 		err = ErrOffline
 	} else {
 		once := func() (err error) {
@@ -148,7 +150,7 @@ func (r *Replica) ListRecoverable(ctx context.Context, key RecoveryKey, from pee
 			return err
 		}
 		request := func() error { return redial.Across(ctx, r.o.Host, from.ID, once) }
-		err = r.withPeer(ctx, clonePeer(from), func() error { return retry.Do(ctx, stream.IdleTimeout, isBusy, request) })
+		err = r.station.WithPeer(ctx, clonePeer(from), func() error { return retry.Do(ctx, stream.IdleTimeout, station.IsBusy, request) })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list the documents of a recovery key at %s: %w", from.ID, err)

@@ -162,7 +162,7 @@ func (d *privateDoc) followRecovery(commits []block.Block) {
 		if a == nil || a.Revocation == nil {
 			continue
 		}
-		r.background(func(ctx context.Context) {
+		r.station.Background(func(ctx context.Context) {
 			if err := r.links.UnlinkCreator(ctx, handle{d.Doc}, c.Author, a); err != nil && ctx.Err() == nil {
 				r.log.Warn("unlink a lost device", "doc", d.id, "err", err)
 			}

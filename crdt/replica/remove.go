@@ -148,7 +148,7 @@ func removalEffect(before, after roster.List, x crdt.Removal) Removal {
 // syncBriefly syncs with the members that answer in time, and reports whether Sync has succeeded. The caller goes on
 // in any case.
 func (d *Doc) syncBriefly(ctx context.Context) bool {
-	if d.stored.Alive() != nil || !d.Private() || !d.replica.Online() {
+	if d.stored.Alive() != nil || !d.Private() || !d.replica.station.Online() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
@@ -194,7 +194,7 @@ const salvageTime = 30 * time.Second
 func (d *Doc) salvage(ctx context.Context, leaving roster.List, cut ...commit.ID) {
 	r := d.replica
 	members, _ := stored.Query(ctx, &d.stored, func(s *stored.State) roster.List { return roster.Of(s.Core) }) // the removal reports any error
-	if !r.Online() || len(members.Connected(r.o.Host)) == 0 {
+	if !r.station.Online() || len(members.Connected(r.o.Host)) == 0 {
 		return
 	}
 

@@ -83,8 +83,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 )
 
@@ -125,6 +126,7 @@ type Replica struct {
 	o            Options
 	calls        *lifetime.Lifetime // covers Run, Join, Import and Export, which Close interrupts
 	set          *stored.Set
+	station      station.Station
 	closing      sync.Once
 	author       commit.Author
 	store        *store.Store
@@ -132,26 +134,18 @@ type Replica struct {
 	links        *linked.Device
 	spaces       spaces
 	catchUps     catchup.Progress
-	pulls        chan struct{} // a semaphore for outgoing pulls
-	serves       chan struct{}
-	surveys      chan struct{}
-	runs         atomic.Bool
 	mesh         *meshsync.Mesh
 	addresses    *addrbook.Book
 	keeperServer *keeper.Server
 	keeperClient *keeper.Client
-	online       netswitch.Switch
 	onOnline     atomic.Pointer[func()]
 
-	mu             sync.Mutex // guards the following
-	docs           map[commit.ID]*Doc
-	public         publicShelf
-	private        privateShelf
-	names          map[string]*Doc
-	purging        map[commit.ID]struct{}      // forgotten documents whose data is still being deleted
-	served         map[peer.ID]int             // the number of requests being answered, by peer
-	start          func(func(context.Context)) // starts a goroutine that ends with Run; nil unless Run is active
-	startLingering func(func(context.Context)) // the same for one that may outlast the final announcements
+	mu      sync.Mutex // guards the following
+	docs    map[commit.ID]*Doc
+	public  publicShelf
+	private privateShelf
+	names   map[string]*Doc
+	purging map[commit.ID]struct{} // forgotten documents whose data is still being deleted
 }
 
 // Open opens the documents in o.Store. Close the replica before the store.
@@ -172,20 +166,18 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		author:  set.Author,
 		store:   set.Store,
 		log:     o.Logger,
-		pulls:   make(chan struct{}, syncer.PullsMax),
-		serves:  make(chan struct{}, servesMax),
-		surveys: make(chan struct{}, surveysMax),
 		docs:    make(map[commit.ID]*Doc),
 		names:   make(map[string]*Doc),
 		purging: make(map[commit.ID]struct{}),
-		served:  make(map[peer.ID]int),
 	}
 	r.public = publicShelf{replica: r, byTopic: make(map[[32]byte]*publicDoc)}
 	r.private = privateShelf{replica: r, byTopic: make(map[[32]byte]*privateDoc)}
 	r.spaces.init()
-	if o.Host != nil {
-		r.o.Host = r.online.Wrap(o.Host)
-	}
+	r.station.Init(station.Options{
+		Host: o.Host, OnFault: o.OnFault,
+		Refusal: func(p peer.ID, status wire.Status) error { return &StatusError{p, status} },
+	})
+	r.o.Host = r.station.Host
 
 	if err := r.openDocs(ctx); err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)

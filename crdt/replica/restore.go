@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/candidate"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
@@ -39,11 +40,11 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 		return nil, err
 	}
 	if !created {
-		_, err = d.absorb(stored.BlameArchive(ctx), "", b)
+		_, err = candidate.Absorb(stored.BlameArchive(ctx), &d.stored, "", b)
 		d.syncer.AnnounceSoon()
 	}
 	if err == nil {
-		err = errors.Join(d.restoreRecords(ctx, from, o), r.addresses.Restore(ctx, from.replica.addresses, b.core.Devices()))
+		err = errors.Join(d.restoreRecords(ctx, from, o), r.addresses.Restore(ctx, from.replica.addresses, b.Core.Devices()))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("restore %s: %w", d.id, err)

@@ -59,10 +59,10 @@ func (r *Replica) Run(ctx context.Context) error {
 		return err
 	}
 	defer admitted.End(nil)
-	if !r.runs.CompareAndSwap(false, true) {
+	if !r.station.SetRunning(true) {
 		return errors.New("run documents: Run is already running")
 	}
-	defer r.runs.Store(false)
+	defer r.station.SetRunning(false)
 	var tidying sync.WaitGroup
 	defer tidying.Wait()
 	tidying.Go(func() { r.housekeepingLoop(bound) })
@@ -80,18 +80,15 @@ func (r *Replica) Run(ctx context.Context) error {
 }
 
 func (r *Replica) run(ctx context.Context) {
-	// Two groups of goroutines end in turn. docs ends with ctx. serves has a context that lasts longer, so that peers
+	// Two groups of goroutines end in turn. The background ends with ctx. The lingering ones last longer, so that peers
 	// can still fetch the last edits while those are announced.
-	serving, end := context.WithCancel(context.WithoutCancel(ctx))
-	defer end()
-	var docs, serves sync.WaitGroup
+	endLingering := r.station.OpenLingering(context.WithoutCancel(ctx))
 
 	r.o.Host.SetStreamHandler(wire.HelloProtocol, r.handleStream)
 	r.o.Host.SetStreamHandler(wire.Protocol, r.handleStream)
 	r.o.Host.SetStreamHandler(wire.PrivateProtocol, r.handleStream)
 	r.mu.Lock()
-	r.start = func(f func(context.Context)) { docs.Go(func() { f(ctx) }) }
-	r.startLingering = func(f func(context.Context)) { serves.Go(func() { f(serving) }) }
+	endBackground := r.station.OpenBackground(ctx) // under mu, or a new document could be started twice
 	for _, d := range r.public.byTopic {
 		d.start()
 	}
@@ -99,60 +96,31 @@ func (r *Replica) run(ctx context.Context) {
 
 	stopRecovery := recoverylist.Serve(ctx, r.o.Host, r.calls, view[recoverylist.Doc]{r}.List)
 	listening := make(chan struct{})
-	docs.Go(func() { r.keeperServer.Run(ctx, listening) })
+	r.station.Background(func(ctx context.Context) { r.keeperServer.Run(ctx, listening) })
 	<-listening // a member takes a missing protocol for a refusal
 	if r.o.OnServing != nil {
 		r.o.OnServing()
 	}
 
-	docs.Go(func() { r.mesh.Run(ctx) })
-	docs.Go(func() {
+	r.station.Background(r.mesh.Run)
+	r.station.Background(func(ctx context.Context) {
 		r.private.resumeLoaded(ctx)
 		r.mesh.ReadUnread(ctx)
 	})
-	docs.Go(func() { r.links.Run(ctx) })
-	docs.Go(func() { r.runSpaces(ctx) })
-	docs.Go(func() { r.keeperClient.Run(ctx) })
+	r.station.Background(r.links.Run)
+	r.station.Background(r.runSpaces)
+	r.station.Background(r.keeperClient.Run)
 
-	// Shut down: end the documents' goroutines, then accept no more requests, and last end those in progress. Each
-	// start function is cleared before its group is awaited, so that nothing joins the group later.
+	// Shut down: end the documents' goroutines, then accept no more requests, and last end those in progress.
 	<-ctx.Done()
 	stopRecovery()
-	r.mu.Lock()
-	r.start = nil
-	r.mu.Unlock()
-	docs.Wait()
+	endBackground()
 
 	r.o.Host.RemoveStreamHandler(wire.PrivateProtocol)
 	r.o.Host.RemoveStreamHandler(wire.Protocol)
 	r.o.Host.RemoveStreamHandler(wire.HelloProtocol)
-	r.mu.Lock()
-	r.startLingering = nil
-	r.mu.Unlock()
-	end()
-	serves.Wait()
+	endLingering()
 	r.mesh.Reset()
-}
-
-// background runs f in a goroutine that ends with Run. It does nothing and reports false unless Run is active with a
-// host.
-func (r *Replica) background(f func(context.Context)) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.start != nil {
-		r.start(f)
-	}
-	return r.start != nil
-}
-
-// lingering is like background, but f may go on while Run flushes the last edits.
-func (r *Replica) lingering(f func(context.Context)) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.startLingering != nil {
-		r.startLingering(f)
-	}
-	return r.startLingering != nil
 }
 
 // SetOnline stops or resumes the sync of all documents. A replica begins online, and the setting is not stored.
@@ -167,7 +135,7 @@ func (r *Replica) SetOnline(online bool) { r.setOffline(netswitch.Chosen, !onlin
 func (r *Replica) SetPaused(paused bool) { r.setOffline(netswitch.Paused, paused) }
 
 func (r *Replica) setOffline(cause netswitch.Cause, holds bool) {
-	if r.set.Alive() != nil || !r.online.Set(cause, holds) {
+	if r.set.Alive() != nil || !r.station.Switch.Set(cause, holds) {
 		return
 	}
 	r.mesh.Restart()
@@ -187,6 +155,5 @@ func (r *Replica) OnOnline(f func()) { r.onOnline.Store(&f) }
 
 // Online reports whether the replica has a host, and neither SetOnline nor SetPaused has stopped its sync.
 func (r *Replica) Online() bool {
-	online, _ := r.online.State()
-	return online && r.o.Host != nil
+	return r.station.Online()
 }

@@ -2,30 +2,16 @@ package replica
 
 import (
 	"context"
-	"slices"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-const (
-	// servesMax is how many requests are answered at once; others get the status Busy.
-	servesMax = 32
-	// servesPeerMax is how many of them may come from one peer. An honest peer needs no more than syncer.PullsMax.
-	servesPeerMax = 4
-)
-
 // handleStream answers a request while Run is active, and otherwise resets the stream.
 func (r *Replica) handleStream(s network.Stream) {
-	if !r.lingering(func(ctx context.Context) { r.serve(ctx, s) }) {
+	if !r.station.Lingering(func(ctx context.Context) { r.serve(ctx, s) }) {
 		_ = s.Reset() // it fails only if the peer has reset the stream already
 	}
 }
@@ -43,118 +29,18 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 			return
 		}
 	}
-	select {
-	case r.serves <- struct{}{}:
-		defer func() { <-r.serves }()
-	default:
+	done, ok := r.station.TryServe()
+	if !ok {
 		st.Reply(wire.Busy)
 		return
 	}
+	defer done()
 	from := s.Conn().RemotePeer()
-	if !r.takeServeSlot(from) {
+	if !r.station.TakeServeSlot(from) {
 		st.Reply(wire.Busy)
 		return
 	}
 	if d := respond(ctx, st, from); d != nil {
-		d.recordPeer(ctx, from) // it may wait for the disk, while the peer sends its next request
+		d.carrier.RecordPeer(ctx, from) // it may wait for the disk, while the peer sends its next request
 	}
-}
-
-// takeServeSlot reports whether a peer may have one more request in progress. If so, the caller must call
-// releaseServeSlot afterwards.
-func (r *Replica) takeServeSlot(p peer.ID) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.served[p] == servesPeerMax {
-		return false
-	}
-	r.served[p]++
-	return true
-}
-
-func (r *Replica) releaseServeSlot(p peer.ID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.served[p]--
-	if r.served[p] == 0 {
-		delete(r.served, p)
-	}
-}
-
-// pullPlan is the answer to a pull, taken from one consistent state.
-type pullPlan struct {
-	tip       store.Tip
-	count     uint64      // commits after the horizon
-	missing   []commit.ID // the commits that the peer lacks
-	peerAhead bool        // the peer has named unknown commits
-	base      *crdt.Base  // to send first, or nil
-}
-
-// plan chooses the commits to send to a peer that has named these landmarks.
-func (d *Doc) plan(ctx context.Context, have []commit.ID) (p pullPlan, err error) {
-	look := func(s *stored.State) (err error) {
-		p = pullPlan{tip: s.Tip, count: uint64(s.Core.Recent()), missing: s.Core.Since(store.IDs(s.Tip.Heads), have)}
-		p.peerAhead = slices.ContainsFunc(have, func(id commit.ID) bool { return !s.Core.Has(id) })
-		if s.Core.Compacted() && !slices.ContainsFunc(have, s.Core.Has) {
-			p.base = new(crdt.Base)
-			*p.base, err = s.Core.Origin()
-		}
-		return err
-	}
-	if err := d.stored.Use(ctx, look); err != nil || p.base == nil {
-		return p, err
-	}
-	// While Compact writes, the base is in memory before the commits that prove it are on disk.
-	turn, err := d.stored.TakeTurn(ctx)
-	if err != nil {
-		return p, err
-	}
-	defer turn.End()
-	err = turn.Use(ctx, look)
-	return p, err
-}
-
-// send answers a pull with the stored commits that the peer lacks. If the request names unknown
-// commits, it also schedules a pull from that peer.
-func (d *Doc) send(ctx context.Context, st *stream.Stream, to peer.ID, req wire.Request) error {
-	ctx, cancel := context.WithDeadline(ctx, st.End)
-	defer cancel()
-	x, err := d.plan(ctx, req.Have)
-	if err != nil {
-		return err
-	}
-	if st.Admitted != nil && !st.Admitted() { // the plan may hold commits that follow the peer's removal
-		st.Reply(wire.Busy)
-		return nil
-	}
-
-	if x.peerAhead && x.base == nil { // with a base, the unknown commits precede the horizon
-		d.syncer.PullSoon(to)
-	}
-	// If the peer may have many of the commits that seem missing, it is told to reconcile first.
-	if x.base == nil && needsSurvey(req.Commits, x.count-min(x.count, uint64(len(x.missing))), len(x.missing)) {
-		st.Reply(wire.Unclear)
-		return nil
-	}
-
-	if _, err := st.Write([]byte{byte(wire.OK)}); err != nil {
-		return err
-	}
-	p := packer.Packer{Store: d.replica.store, Doc: d.id, Key: d.replica.o.Key, Live: d.liveHeads, Bundle: wire.NewBundleWriter(st)}
-	if x.base != nil {
-		if err := p.Bundle.Base(*x.base); err != nil {
-			return err
-		}
-	}
-	if err := p.Pack(ctx, x.tip, x.missing); err != nil {
-		return err
-	}
-	return p.Bundle.Close()
-}
-
-// liveHeads returns those heads that are still part of the document.
-func (d *Doc) liveHeads(ctx context.Context, heads []crdt.Head) ([]crdt.Head, error) {
-	return stored.Query(ctx, &d.stored, func(s *stored.State) []crdt.Head {
-		return slices.DeleteFunc(slices.Clone(heads), func(h crdt.Head) bool { return !s.Core.Has(h.ID) })
-	})
 }

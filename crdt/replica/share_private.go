@@ -207,7 +207,7 @@ func (h handle) Vouch(ctx context.Context, members roster.List, grants []commit.
 	managers := members.Filter(func(m crdt.Device) bool { return m.Role >= commit.Manage })
 	for _, g := range grants {
 		granted := func(p peer.ID) bool {
-			st, err := h.requestOK(ctx, nil, p, wire.Request{Kind: wire.Redeem, Card: &g.Card})
+			st, err := h.carrier.RequestOK(ctx, nil, p, wire.Request{Kind: wire.Redeem, Card: &g.Card})
 			if err == nil {
 				st.Release()
 			}

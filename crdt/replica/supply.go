@@ -35,7 +35,7 @@ func (d *privateDoc) supplySoon(s *stored.State) {
 		}
 	}
 	pause := rand.N(min(time.Duration(writers)*supplyPause, supplyPauseMax))
-	started := d.replica.background(func(ctx context.Context) {
+	started := d.replica.station.Background(func(ctx context.Context) {
 		due := backoff.Sleep(ctx, pause)
 		d.supplying.Store(false)
 		if !due {

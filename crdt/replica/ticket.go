@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
@@ -23,7 +24,7 @@ var (
 	// ErrTicket means that a text is not a valid ticket.
 	ErrTicket = ticket.ErrTicket
 	// ErrRedeemed means that a ticket is used, expired or unknown to its issuer.
-	ErrRedeemed = errors.New("ticket is not valid any more")
+	ErrRedeemed = carrier.ErrRedeemed
 )
 
 // Ticket is an invitation to a document: its ID, the issuer's addresses and, optionally, a

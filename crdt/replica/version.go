@@ -2,16 +2,11 @@ package replica
 
 import (
 	"context"
-	"crypto/ed25519"
 	"io"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
@@ -45,7 +40,6 @@ func (r *Replica) shelf(private bool) shelf {
 // version is the part of a document that depends on its version. It is nil in a zero Doc.
 type version interface {
 	upkeep
-	transport
 	joining
 	membership
 	compaction
@@ -59,12 +53,6 @@ type upkeep interface {
 	unshelve()
 	// noteChange hears that the document was created or written.
 	noteChange()
-}
-
-// transport carries commits between the document and its peers.
-type transport interface {
-	// sendRequest encodes and sends a request that has its topic and proof: see Doc.request.
-	sendRequest(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error)
 }
 
 // joining redeems this device's ticket.
@@ -93,10 +81,6 @@ type membership interface {
 type compaction interface {
 	// compact advances the horizon and cuts the log. now skips any wait: see Doc.CompactNow.
 	compact(ctx context.Context, now bool) (Compaction, error)
-	// absorbInTurn is Doc.absorb for a candidate with the history h. The caller holds the turn.
-	absorbInTurn(ctx context.Context, turn stored.Turn, from peer.ID, b *candidate, h store.History) (applied int, err error)
-	// strands reports whether one of a peer's heads needs history that was compacted here, and must be fetched again.
-	strands(core *crdt.Doc, heads []crdt.Head) bool
 }
 
 // asPrivate returns the document as one of version 2, if it is one.

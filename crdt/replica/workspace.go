@@ -289,7 +289,7 @@ func (w *Workspace) resolveAfterSync(ctx context.Context, nameOrID string) (comm
 	}
 
 	cause := ErrUnreachable
-	if !w.index.replica.Online() {
+	if !w.index.replica.station.Online() {
 		cause = ErrOffline
 	}
 	return id, fmt.Errorf("%w, but the list may be old: %w", err, cause)

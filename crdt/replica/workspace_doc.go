@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
@@ -213,7 +214,7 @@ func whenReleased[T any](ctx context.Context, d *Doc, edit func() (T, error)) (T
 
 // pullBriefly pulls from the connected neighbours that answer in time. The caller goes on in any case.
 func (d *privateDoc) pullBriefly(ctx context.Context) {
-	if !d.replica.Online() {
+	if !d.replica.station.Online() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(meshsync.NoDial(ctx), pullBrieflyTime)
@@ -223,7 +224,7 @@ func (d *privateDoc) pullBriefly(ctx context.Context) {
 	for _, a := range d.mesh.Circle().Neighbours(connected) {
 		p := roster.Peer(a)
 		pulls.Go(func() {
-			_ = retry.Do(ctx, pullBrieflyTime, isBusy, func() error { _, err := d.pull(ctx, p); return err })
+			_ = retry.Do(ctx, pullBrieflyTime, station.IsBusy, func() error { _, err := d.carrier.Pull(ctx, p); return err })
 		})
 	}
 	pulls.Wait()

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
@@ -93,7 +94,7 @@ func (w *Workspace) fetch(ctx context.Context, id commit.ID) error {
 	if err := cmp.Or(w.index.stored.Alive(), w.index.stored.CheckRemoved()); err != nil {
 		return err
 	}
-	if !r.Online() {
+	if !r.station.Online() {
 		return fmt.Errorf("it has not been fetched yet: %w", ErrOffline)
 	}
 
@@ -113,7 +114,7 @@ func (w *Workspace) fetch(ctx context.Context, id commit.ID) error {
 // fetchFrom gets a listed document from one member. For signer, see Doc.request.
 func (w *Workspace) fetchFrom(ctx context.Context, p peer.ID, id commit.ID, signer ed25519.PrivateKey) error {
 	_, err := w.index.replica.obtain(ctx, id, "", func(d *privateDoc, isNew bool) error {
-		err := d.fetch(ctx, signer, peer.AddrInfo{ID: p})
+		err := d.carrier.Fetch(ctx, signer, peer.AddrInfo{ID: p})
 		if isNew { // also after a failure: a part may have arrived
 			return cmp.Or(w.checkFetched(context.WithoutCancel(ctx), d, p), err)
 		}
@@ -150,7 +151,7 @@ func (r *Replica) checkOffer(ctx context.Context, p peer.ID, id commit.ID, signe
 		req.Signer = wire.Sign(signer, req.Proof)
 	}
 	ask := func() error {
-		st, status, err := r.exchange(meshsync.NoDial(ctx), p, wire.PrivateProtocol, req.AppendPrivate(nil))
+		st, status, err := r.station.Exchange(meshsync.NoDial(ctx), p, wire.PrivateProtocol, req.AppendPrivate(nil))
 		if err != nil {
 			return err
 		}
@@ -160,5 +161,5 @@ func (r *Replica) checkOffer(ctx context.Context, p peer.ID, id commit.ID, signe
 		}
 		return nil
 	}
-	return retry.Do(ctx, syncFirstTime, isBusy, func() error { return r.withSlot(ctx, ask) })
+	return retry.Do(ctx, syncFirstTime, station.IsBusy, func() error { return r.station.WithSlot(ctx, ask) })
 }

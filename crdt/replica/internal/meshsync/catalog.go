@@ -24,6 +24,7 @@ type catalog struct {
 
 	mu       sync.Mutex // guards the following; no other lock is taken under it
 	table    *mesh.Table
+	byTopic  map[[32]byte]*Doc
 	unread   map[*Doc]bool // must be loaded to get into the table
 	unsaved  map[*Doc]bool
 	removals map[*Doc]removalNotice
@@ -37,19 +38,31 @@ type removalNotice struct {
 
 func (x *catalog) init(self commit.Author) {
 	x.wake, x.table = make(chan struct{}, 1), mesh.NewTable(self)
+	x.byTopic = make(map[[32]byte]*Doc)
 	x.unread, x.unsaved, x.removals = make(map[*Doc]bool), make(map[*Doc]bool), make(map[*Doc]removalNotice)
 }
 
 func (x *catalog) add(d *Doc) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.unread[d] = true
+	if !d.stored.Forgotten() {
+		x.byTopic[wire.Topic(d.id)] = d
+		x.unread[d] = true
+	}
+}
+
+// find returns the document with a topic, or nil.
+func (x *catalog) find(topic [32]byte) *Doc {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.byTopic[topic]
 }
 
 func (x *catalog) remove(d *Doc) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.table.Remove(d.id)
+	delete(x.byTopic, wire.Topic(d.id))
 	delete(x.unread, d)
 	delete(x.unsaved, d)
 	delete(x.removals, d)
@@ -79,7 +92,7 @@ func (d *Doc) NoteRemoval(amendment commit.ID, by commit.Author) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	_, knew := x.removals[d]
-	if !knew && !d.forgotten() {
+	if !knew && !d.stored.Forgotten() {
 		x.removals[d], x.unsaved[d] = removalNotice{amendment, by}, true
 	}
 	return !knew
@@ -104,7 +117,7 @@ func (d *Doc) ReadCircle(ctx context.Context) (*mesh.Circle, error) {
 	if c := d.Circle(); c != nil {
 		return c, nil
 	}
-	err := d.local.Read(ctx, func(*crdt.Doc, store.Tip) {})
+	err := d.stored.Touch(ctx)
 	return d.Circle(), err
 }
 
@@ -122,8 +135,8 @@ func (d *Doc) IsMember(p peer.ID) bool {
 // LoadCatalog reads the saved catalog. Call it after adding the stored documents, and before anything else runs.
 func (m *Mesh) LoadCatalog(ctx context.Context) error {
 	x := &m.catalog
-	return m.o.Store.Indexes(ctx, func(id commit.ID, saved store.Index, tip store.Tip) {
-		d := m.o.Find(wire.Topic(id))
+	return m.o.Set.Store.Indexes(ctx, func(id commit.ID, saved store.Index, tip store.Tip) {
+		d := m.catalog.find(wire.Topic(id))
 		if d == nil {
 			return
 		}
@@ -148,8 +161,8 @@ func (m *Mesh) ReadUnread(ctx context.Context) {
 		for _, d := range unread {
 			if _, err := d.ReadCircle(ctx); ctx.Err() != nil {
 				m.catalog.add(d) // for the next Run
-			} else if err != nil && !d.forgotten() {
-				m.o.Logger.Warn("load document", "doc", d.id, "err", err)
+			} else if err != nil && !d.stored.Forgotten() {
+				m.o.Set.Log.Warn("load document", "doc", d.id, "err", err)
 			}
 		}
 		if !notify.Wait(ctx, m.catalog.wake) {
@@ -187,7 +200,7 @@ func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 		x.table.SetSummary(d.id, summary)
 		x.unsaved[d] = true
 		if members != nil {
-			defer d.mesh.o.MembersChanged()
+			defer d.mesh.o.Set.NoteChanged()
 		}
 	}
 	// A notice of this device's removal is obsolete once the document itself has the amendment.
@@ -232,10 +245,10 @@ func (d *Doc) applyMembership(before, after *mesh.Circle) {
 // SaveCatalog writes the entries that have changed. A failure only costs loading those documents at the next start.
 func (m *Mesh) SaveCatalog(ctx context.Context) {
 	x := &m.catalog
-	if m.o.DocsLock.Take(ctx) != nil { // held across I/O, so that nothing is written for a forgotten document
+	if m.o.Set.ListLock.Take(ctx) != nil { // held across I/O, so that nothing is written for a forgotten document
 		return
 	}
-	defer m.o.DocsLock.Unlock()
+	defer m.o.Set.ListLock.Unlock()
 	entries := make(map[commit.ID]store.Index)
 	x.mu.Lock()
 	for d := range x.unsaved {
@@ -250,7 +263,7 @@ func (m *Mesh) SaveCatalog(ctx context.Context) {
 	if len(entries) == 0 {
 		return
 	}
-	if err := m.o.Store.PutIndexes(context.WithoutCancel(ctx), entries); err != nil {
-		m.o.Logger.Debug("save index of documents", "err", err)
+	if err := m.o.Set.Store.PutIndexes(context.WithoutCancel(ctx), entries); err != nil {
+		m.o.Set.Log.Debug("save index of documents", "err", err)
 	}
 }

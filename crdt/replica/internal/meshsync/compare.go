@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -95,13 +96,13 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 
 	for id, is := range changed {
 		if is {
-			m.o.Host.ConnManager().Protect(id, neighbourTag)
+			m.o.Station.Host.ConnManager().Protect(id, neighbourTag)
 		} else {
-			m.o.Host.ConnManager().Unprotect(id, neighbourTag)
+			m.o.Station.Host.ConnManager().Unprotect(id, neighbourTag)
 		}
 	}
 	for _, p := range due {
-		m.o.Background(func(ctx context.Context) { m.endComparison(p, m.compare(ctx, p)) })
+		m.o.Station.Background(func(ctx context.Context) { m.endComparison(p, m.compare(ctx, p)) })
 	}
 	return next
 }
@@ -164,7 +165,7 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 		return err
 	}
 	if err := m.o.Addresses.Remember(ctx, peer.AddrInfo{ID: p.id}); err != nil {
-		m.o.Logger.Debug("record addresses of a member", "peer", p.id, "err", err)
+		m.o.Set.Log.Debug("record addresses of a member", "peer", p.id, "err", err)
 	}
 
 	// There is nothing to do if the digests are equal, or differ as they did when no pull could help. Queued pulls will
@@ -202,7 +203,7 @@ func (m *Mesh) dropShunned(ctx context.Context, differences map[commit.ID]mesh.D
 		difference, ok := differences[id]
 		return ok && difference.Theirs == (wire.Digest{})
 	}
-	maps.DeleteFunc(differences, func(id commit.ID, _ mesh.Difference) bool { return lacks(id) && lacks(m.o.IndexOf(ctx, id)) })
+	maps.DeleteFunc(differences, func(id commit.ID, _ mesh.Difference) bool { return lacks(id) && lacks(m.o.Relations.IndexOf(ctx, id)) })
 }
 
 // queueDifferences queues a pull for each difference that is not known to be fruitless.
@@ -214,7 +215,7 @@ func (m *Mesh) queueDifferences(p *partner, all mesh.Difference, differences map
 	s.mu.Unlock()
 	lasting := make(map[commit.ID]fruitless)
 	for id, difference := range differences {
-		d := m.o.Find(wire.Topic(id))
+		d := m.catalog.find(wire.Topic(id))
 		if d == nil {
 			continue
 		}
@@ -235,11 +236,11 @@ func (m *Mesh) queueDifferences(p *partner, all mesh.Difference, differences map
 
 // noteFruitless records a pull that has brought nothing, unless its failure may be transient.
 func (m *Mesh) noteFruitless(p *partner, d *Doc, seen mesh.Difference, err error) {
-	if err != nil && !m.o.IsDenied(err) {
+	if err != nil && !station.IsDenied(err) {
 		return
 	}
 	if seen.Theirs == (wire.Digest{}) {
-		m.o.Lacking(d.id, p.author)
+		m.o.Relations.OfferAgain(d.id, p.author)
 	}
 	circle := d.Circle()
 	m.partners.mu.Lock()
@@ -262,14 +263,14 @@ func (m *Mesh) retryFruitless(p *partner) {
 		}
 	}
 	m.partners.mu.Unlock()
-	if d := m.o.Find(wire.Topic(id)); d != nil {
+	if d := m.catalog.find(wire.Topic(id)); d != nil {
 		m.queue(p.id, d, pullTask{})
 	}
 }
 
 // requestComparison sends digests. listed is false if the peer needs finer buckets before it lists documents.
 func (m *Mesh) requestComparison(ctx context.Context, to peer.ID, buckets []wire.Digest) (c wire.Comparison, listed bool, err error) {
-	st, status, err := m.o.Request(ctx, to, wire.AppendCompare(nil, buckets))
+	st, status, err := m.o.Station.Exchange(ctx, to, wire.PrivateProtocol, wire.AppendCompare(nil, buckets))
 	if err != nil {
 		return c, false, err
 	}
@@ -282,7 +283,7 @@ func (m *Mesh) requestComparison(ctx context.Context, to peer.ID, buckets []wire
 		return c, false, err
 	}
 	if c, err = wire.DecodeComparison(data); err != nil {
-		m.o.OnFault(to, fault.DocMalformed)
+		m.o.Set.OnFault(to, fault.DocMalformed)
 	}
 	return c, status == wire.OK, err
 }

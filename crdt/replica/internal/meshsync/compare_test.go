@@ -1,8 +1,6 @@
 package meshsync
 
 import (
-	"context"
-	"crypto/ed25519"
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/connmgr"
@@ -35,11 +33,7 @@ func (c protections) Unprotect(p peer.ID, _ string) bool {
 
 func TestNewNeighboursTakeTheProtectionOfFormerOnes(t *testing.T) {
 	protected := make(map[peer.ID]bool)
-	m := New(Options{
-		IndexOf: func(context.Context, commit.ID) commit.ID { return commit.ID{} },
-		Key:     ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)),
-		Host:    protector{protections: protections{peers: protected}},
-	})
+	m := meshOn(protector{protections: protections{peers: protected}})
 
 	// Each group has one neighbour more than may be protected. A comparison is running with each, so none starts.
 	for group := range byte(2) {

@@ -91,14 +91,14 @@ func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	for _, p := range audience {
 		m.queueFrame(p.author, frame, from == "" && len(audience) <= syncer.FewMembers)
 	}
-	m.o.Counts.Announced.Add(1)
+	m.o.Set.Counts.Announced.Add(1)
 }
 
 // notifyRemoved sends news without heads to a device that was just removed, if it is connected. The device then pulls,
 // and the refusal proves the removal to it.
 func (d *Doc) notifyRemoved(a commit.Author) {
 	m := d.mesh
-	if m.o.Online() && redial.Connected(m.o.Host, roster.Peer(a)) {
+	if m.o.Station.Online() && redial.Connected(m.o.Station.Host, roster.Peer(a)) {
 		m.queueFrame(a, (&wire.News{Topic: wire.Topic(d.id)}).Frame(), false)
 	}
 }
@@ -114,7 +114,7 @@ func (m *Mesh) KeepAlive(ctx context.Context, member commit.Author) {
 // queueFrame queues a frame for a device. It adds the partner if need be, since Run drops that of a removed device at
 // any moment. With probe, a dead connection is found within seconds.
 func (m *Mesh) queueFrame(to commit.Author, frame []byte, probe bool) {
-	if !m.o.Online() {
+	if !m.o.Station.Online() {
 		return
 	}
 	s := &m.partners
@@ -139,20 +139,20 @@ func (m *Mesh) queueFrame(to commit.Author, frame []byte, probe bool) {
 	s.lastNews = time.Now()
 	s.mu.Unlock()
 
-	if write && !m.o.Lingering(func(ctx context.Context) { m.drainBacklog(ctx, p) }) {
+	if write && !m.o.Station.Lingering(func(ctx context.Context) { m.drainBacklog(ctx, p) }) {
 		s.mu.Lock()
 		p.feed.busy, p.feed.backlog = false, nil
 		s.mu.Unlock()
 	}
 
 	if probe {
-		m.o.Background(func(ctx context.Context) {
+		m.o.Station.Background(func(ctx context.Context) {
 			due := backoff.Sleep(ctx, redial.QuietTime)
 			s.mu.Lock()
 			p.feed.probing = false
 			s.mu.Unlock()
 			if due {
-				redial.Probe(ctx, m.o.Host, p.id)
+				redial.Probe(ctx, m.o.Station.Host, p.id)
 			}
 		})
 	}
@@ -196,7 +196,7 @@ func (m *Mesh) writeFeed(ctx context.Context, p *partner, data []byte) (err erro
 	defer cancel()
 	out := p.feed.out
 	if out == nil {
-		if out, err = m.o.Host.NewStream(ctx, p.id, wire.PrivateProtocol); err != nil {
+		if out, err = m.o.Station.Host.NewStream(ctx, p.id, wire.PrivateProtocol); err != nil {
 			return err
 		}
 		data = append([]byte{byte(wire.Feed)}, data...)
@@ -250,10 +250,10 @@ func (m *Mesh) ServeFeed(ctx context.Context, st *stream.Stream) bool {
 		return true
 	}
 
-	for in := bufio.NewReader(redial.Reader(m.o.Host, st.Stream)); ; {
+	for in := bufio.NewReader(redial.Reader(m.o.Station.Host, st.Stream)); ; {
 		frame, err := wire.ReadFeed(in)
 		if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
-			m.o.OnFault(from, fault.DocMalformed)
+			m.o.Set.OnFault(from, fault.DocMalformed)
 		}
 		if err != nil {
 			if a, _ := roster.Device(from); err != io.EOF { // the sender notices only at its next news
@@ -264,13 +264,13 @@ func (m *Mesh) ServeFeed(ctx context.Context, st *stream.Stream) bool {
 
 		switch frame := frame.(type) {
 		case wire.News:
-			if d := m.o.Find(frame.Topic); d != nil && (d.IsMember(from) || d.proven.Has(from)) {
-				m.o.Counts.Heard.Add(1)
+			if d := m.catalog.find(frame.Topic); d != nil && (d.IsMember(from) || d.proven.Has(from)) {
+				m.o.Set.Counts.Heard.Add(1)
 				d.applyNews(ctx, from, frame)
 			}
 		case wire.Presence:
-			if d := m.o.Find(frame.Topic); d != nil && m.sessions.Hear(d, from, frame) != nil {
-				m.o.OnFault(from, fault.DocMalformed)
+			if d := m.catalog.find(frame.Topic); d != nil && m.sessions.Hear(d, from, frame) != nil {
+				m.o.Set.OnFault(from, fault.DocMalformed)
 			}
 		}
 	}
@@ -303,18 +303,18 @@ func (d *Doc) applyNews(ctx context.Context, from peer.ID, news wire.News) {
 	defer cancel()
 	heads := store.IDs(news.Heads)
 	var has bool
-	err := d.local.GuardPeer(ctx, from, func(ctx context.Context) (err error) {
-		has, err = d.local.Has(ctx, heads...)
+	err := d.stored.GuardPeer(ctx, from, func(ctx context.Context) (err error) {
+		has, err = d.stored.Has(ctx, heads...)
 		if err != nil || has || len(news.Blocks) == 0 {
 			return err
 		}
-		if _, err = d.local.Receive(ctx, from, news.Blocks, news.Heads); err == nil {
-			has, err = d.local.Has(ctx, heads...)
+		if _, err = d.stored.Receive(ctx, from, news.Blocks, news.Heads); err == nil {
+			has, err = d.stored.Has(ctx, heads...)
 		}
 		return err
 	})
 	if err != nil && ctx.Err() == nil {
-		d.mesh.o.Logger.Debug("apply news", "doc", d.id, "peer", from, "err", err)
+		d.mesh.o.Set.Log.Debug("apply news", "doc", d.id, "peer", from, "err", err)
 	} else if !has {
 		d.mesh.queue(from, d, pullTask{heads: heads})
 	}

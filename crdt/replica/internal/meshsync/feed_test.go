@@ -8,13 +8,25 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // connectedHost is connected to every peer.
-type connectedHost struct{ host.Host }
+type connectedHost struct {
+	host.Host
+	streams chan peer.ID // gets the peer of each new stream
+}
+
+func (h connectedHost) NewStream(_ context.Context, to peer.ID, _ ...protocol.ID) (network.Stream, error) {
+	h.streams <- to
+	return nil, network.ErrReset
+}
 
 func (connectedHost) Network() network.Network { return connectedNetwork{} }
 
@@ -24,17 +36,20 @@ func (connectedNetwork) Connectedness(peer.ID) network.Connectedness { return ne
 
 // Run drops the partner of a removed device, and may be faster than the goroutine that has removed it.
 func TestRemovedDeviceIsNotifiedAfterItsPartnerWasDropped(t *testing.T) {
-	m := New(Options{
-		Key:       ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)),
-		Host:      connectedHost{},
-		Online:    func() bool { return true },
-		Lingering: func(func(context.Context)) bool { return true },
-	})
+	h := connectedHost{streams: make(chan peer.ID, 1)}
+	m := meshOn(h)
+	flush := m.o.Station.OpenLingering(t.Context())
 	removed := commit.Author{1}
 
-	m.NewDoc(syncer.Doc{}).notifyRemoved(removed)
+	m.NewDoc(carrier.New(new(stored.Doc), m.o.Station)).notifyRemoved(removed)
+	flush()
 
-	if p := m.partners.all[removed]; p == nil || len(p.feed.backlog) == 0 {
-		t.Error("no news waits for the removed device")
+	if p := m.partners.all[removed]; p == nil || len(h.streams) == 0 || <-h.streams != roster.Peer(removed) {
+		t.Error("no news is sent to the removed device")
 	}
+}
+
+func meshOn(h host.Host) *Mesh {
+	set := stored.NewSet(stored.Options{Key: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))})
+	return New(Options{Set: set, Station: &station.Station{Options: station.Options{Host: h}}})
 }

@@ -59,7 +59,7 @@ func (l *dialler) dialDue(online map[commit.Author]bool) (wait time.Duration) {
 
 	// Dials that failed while the host had no connection at all say nothing about the members, so their backoff
 	// restarts when it gets one.
-	alone := len(m.o.Host.Network().Peers()) == 0
+	alone := len(m.o.Station.Host.Network().Peers()) == 0
 	l.mu.Lock()
 	if m.partners.alone.Swap(alone) && !alone {
 		l.dials.Hurry(time.Now())
@@ -74,10 +74,10 @@ func (l *dialler) dialDue(online map[commit.Author]bool) (wait time.Duration) {
 	l.mu.Unlock()
 
 	for _, dial := range dials {
-		m.o.Background(func(ctx context.Context) {
+		m.o.Station.Background(func(ctx context.Context) {
 			err := m.locate(ctx, dial)
 			if err != nil && ctx.Err() == nil {
-				m.o.Logger.Debug("dial a member of a document", "member", dial.To, "err", err)
+				m.o.Set.Log.Debug("dial a member of a document", "member", dial.To, "err", err)
 			}
 			l.mu.Lock()
 			defer l.mu.Unlock()
@@ -93,7 +93,7 @@ func (m *Mesh) DialSoon(c *mesh.Circle) {
 	s := &m.partners
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if m.o.Locator != nil && m.o.Running() {
+	if m.o.Locator != nil && m.o.Station.Running() {
 		s.urgent[c] = true
 		notify.Send(s.wake)
 	}
@@ -121,7 +121,7 @@ func (m *Mesh) locate(ctx context.Context, dial mesh.Dial) error {
 			tried = append(tried, addrs...)
 			err = m.o.Locator.Dial(ctx, peer.AddrInfo{ID: p, Addrs: addrs}, shares)
 		}
-		return redial.Connected(m.o.Host, p)
+		return redial.Connected(m.o.Station.Host, p)
 	}
 
 	for _, informant := range m.informants(dial.To) {
@@ -152,8 +152,8 @@ func (m *Mesh) informants(of commit.Author) (list []peer.ID) {
 // Reachable returns the connected neighbours in a circle. If there is none, it dials until one answers.
 func (d *Doc) Reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
 	m := d.mesh
-	connected := func(a commit.Author) bool { return redial.Connected(m.o.Host, roster.Peer(a)) }
-	if !m.o.Online() {
+	connected := func(a commit.Author) bool { return redial.Connected(m.o.Station.Host, roster.Peer(a)) }
+	if !m.o.Station.Online() {
 		return nil
 	}
 	if m.o.Locator != nil && len(c.Neighbours(connected)) == 0 {
@@ -178,7 +178,7 @@ func (d *Doc) Reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
 
 // Search looks for a member that is not connected, which may be at the addresses of p. Without a Locator it does nothing.
 func (m *Mesh) Search(ctx context.Context, device commit.Author, p peer.AddrInfo) error {
-	if m.o.Locator == nil || redial.Connected(m.o.Host, p.ID) {
+	if m.o.Locator == nil || redial.Connected(m.o.Station.Host, p.ID) {
 		return nil
 	}
 	search, cancel := context.WithTimeout(ctx, syncSearchTimeout)
@@ -214,7 +214,7 @@ func (m *Mesh) AnswerLocate(st *stream.Stream, from peer.ID, request []byte) err
 func (m *Mesh) requestAddrs(ctx context.Context, from peer.ID, of commit.Author) []ma.Multiaddr {
 	ctx, cancel := context.WithTimeout(NoDial(ctx), newsTimeout)
 	defer cancel()
-	st, status, err := m.o.Request(ctx, from, wire.AppendLocate(nil, []commit.Author{of}))
+	st, status, err := m.o.Station.Exchange(ctx, from, wire.PrivateProtocol, wire.AppendLocate(nil, []commit.Author{of}))
 	if err != nil {
 		return nil
 	}
@@ -225,7 +225,7 @@ func (m *Mesh) requestAddrs(ctx context.Context, from peer.ID, of commit.Author)
 	}
 	lists, err := wire.DecodeAddrs(data, 1)
 	if err != nil {
-		m.o.OnFault(from, fault.DocMalformed)
+		m.o.Set.OnFault(from, fault.DocMalformed)
 		return nil
 	}
 	return lists[0]

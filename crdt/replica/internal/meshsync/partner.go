@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -141,8 +142,8 @@ func (m *Mesh) Run(ctx context.Context) {
 		ConnectedF:    func(_ network.Network, c network.Conn) { m.noteConnection(c.RemotePeer(), true) },
 		DisconnectedF: func(_ network.Network, c network.Conn) { m.noteConnection(c.RemotePeer(), false) },
 	}
-	m.o.Host.Network().Notify(notice)
-	defer m.o.Host.Network().StopNotify(notice)
+	m.o.Station.Host.Network().Notify(notice)
+	defer m.o.Station.Host.Network().StopNotify(notice)
 	dialler := newDialler(m)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -153,7 +154,7 @@ func (m *Mesh) Run(ctx context.Context) {
 		case <-m.partners.wake:
 		case <-timer.C:
 		}
-		if !m.o.Online() {
+		if !m.o.Station.Online() {
 			continue // SetOnline wakes it
 		}
 		began := time.Now()
@@ -205,7 +206,7 @@ func (m *Mesh) noteConnection(id peer.ID, opened bool) {
 // refreshPartners adds the connected members as partners, and removes idle partners that have disconnected. It returns
 // the connected members.
 func (m *Mesh) refreshPartners() map[commit.Author]bool {
-	h, online := m.o.Host, make(map[commit.Author]bool)
+	h, online := m.o.Station.Host, make(map[commit.Author]bool)
 	var ids []peer.ID
 	for _, id := range h.Network().Peers() {
 		if a, err := roster.Device(id); err == nil && m.Knows(a) && redial.Connected(h, id) {
@@ -262,7 +263,7 @@ func (m *Mesh) queue(from peer.ID, d *Doc, e pullTask) {
 		p.workers++
 	}
 	s.mu.Unlock()
-	if more && !m.o.Background(func(ctx context.Context) { m.pullWorker(ctx, p) }) {
+	if more && !m.o.Station.Background(func(ctx context.Context) { m.pullWorker(ctx, p) }) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		p.workers--
@@ -289,18 +290,18 @@ func (s *partners) next(p *partner, stop bool) (*Doc, pullTask) {
 // pullWorker runs a partner's tasks. The next comparison finds those again that are left when the peer disconnects.
 func (m *Mesh) pullWorker(ctx context.Context, p *partner) {
 	for {
-		d, e := m.partners.next(p, ctx.Err() != nil || !redial.Connected(m.o.Host, p.id))
+		d, e := m.partners.next(p, ctx.Err() != nil || !redial.Connected(m.o.Station.Host, p.id))
 		if d == nil {
 			return
 		}
 		before := d.digest()
-		err := retry.Do(ctx, m.o.Interval, m.o.IsBusy, func() error { return d.runPull(ctx, p.id, e) })
+		err := retry.Do(ctx, m.o.Interval, station.IsBusy, func() error { return d.runPull(ctx, p.id, e) })
 		if e.done != nil {
 			e.done <- err
 		}
 		if err != nil && ctx.Err() == nil {
-			m.o.Counts.Failed.Add(1)
-			m.o.Logger.Debug("pull document", "doc", d.id, "peer", p.id, "err", err)
+			m.o.Set.Counts.Failed.Add(1)
+			m.o.Set.Log.Debug("pull document", "doc", d.id, "peer", p.id, "err", err)
 		}
 		if err == nil && e.seen != (mesh.Difference{}) && e.seen.Theirs == (wire.Digest{}) {
 			m.partners.compareSoon(p.author) // it has just learnt of this device: see dropShunned
@@ -321,14 +322,14 @@ func (d *Doc) runPull(ctx context.Context, from peer.ID, e pullTask) error {
 	if e.seen.Theirs != (wire.Digest{}) && e.seen.Theirs == d.digest() {
 		return nil
 	}
-	has, err := d.local.Has(ctx, e.heads...)
+	has, err := d.stored.Has(ctx, e.heads...)
 	if err != nil {
 		return err
 	}
 	if len(e.heads) > 0 && has {
 		return nil
 	}
-	_, err = d.local.Pull(NoDial(ctx), from)
+	_, err = d.carrier.Pull(NoDial(ctx), from)
 	return err
 }
 

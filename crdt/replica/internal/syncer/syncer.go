@@ -1,8 +1,8 @@
-// Package syncer is the contract between a stored document and the code that keeps it in sync.
+// Package syncer is the contract between the code that pulls a document and the code that schedules its pulls.
 //
 // The work is divided in the same way for both versions of documents. A [Syncer] decides when to pull, and from which
-// peer: package topicsync has the one for version 1, and package meshsync the one for version 2. The document performs
-// the pull and stores the commits, as a [Local]. Both sides keep to the limits below, and count in one [Counts].
+// peer: package topicsync has the one for version 1, and package meshsync the one for version 2. Package carrier performs
+// the pull. Both sides keep to the limits below, and count in one [Counts].
 package syncer
 
 import (
@@ -14,9 +14,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 )
 
 // Syncer decides when a document is synced, and with which peers.
@@ -44,29 +41,6 @@ type Peers interface {
 	Authenticate(context.Context, peer.ID) (bool, error)
 	// Remember durably records a peer that has the document, so that it is dialled after a restart.
 	Remember(context.Context, peer.AddrInfo) error
-}
-
-// Doc is all that a Syncer gets of its document.
-type Doc struct {
-	ID     commit.ID
-	Begun  <-chan struct{} // closed once the first commit has arrived
-	Gone   <-chan struct{} // closed when the document is forgotten
-	Proven *proven.Set     // both sides add to it
-	Local  Local
-}
-
-// Local reads a stored document, and adds the commits of peers to it.
-type Local interface {
-	// Has reports whether all the commits are applied.
-	Has(context.Context, ...commit.ID) (bool, error)
-	// Read calls f with the document loaded and locked, and with the tip of its log on disk. After a panic f runs again.
-	Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error
-	// Pull fetches missing commits from a peer, and returns how many it has applied.
-	Pull(ctx context.Context, from peer.ID) (int, error)
-	// Receive applies and stores commits from a peer.
-	Receive(ctx context.Context, from peer.ID, blocks []block.Block, heads []crdt.Head) (crdt.Report, error)
-	// GuardPeer calls f, which handles a peer's message. If f panics, the peer's later messages are refused.
-	GuardPeer(ctx context.Context, from peer.ID, f func(context.Context) error) error
 }
 
 const (

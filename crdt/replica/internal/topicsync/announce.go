@@ -76,7 +76,7 @@ func (d *Doc) flushAnnouncement(ctx context.Context, topic Topic, last time.Time
 // announcement returns the encrypted announcement of the heads on disk, or of some of them if they are too many.
 func (d *Doc) announcement(ctx context.Context) ([]byte, error) {
 	var a wire.Announcement
-	err := d.local.Read(ctx, func(core *crdt.Doc, tip store.Tip) { a = d.buildAnnouncement(core, tip.Heads) })
+	err := d.stored.Read(ctx, func(core *crdt.Doc, tip store.Tip) { a = d.buildAnnouncement(core, tip.Heads) })
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (d *Doc) validate(ctx context.Context, m Message) Verdict {
 		return Ignore // the topic is about to be left
 	}
 	verdict := Ignore
-	if err := d.local.GuardPeer(ctx, m.From, func(ctx context.Context) error { verdict = d.checkAnnouncement(ctx, m); return nil }); err != nil {
+	if err := d.stored.GuardPeer(ctx, m.From, func(ctx context.Context) error { verdict = d.checkAnnouncement(ctx, m); return nil }); err != nil {
 		return Ignore
 	}
 	if verdict == Accept && !wire.Sealed(m.Data) {
@@ -188,7 +188,7 @@ func (d *Doc) receiveLoop(ctx context.Context, topic Topic) {
 // handleAnnouncement applies an announcement that validate has found valid, and logs a failure.
 func (d *Doc) handleAnnouncement(ctx context.Context, m Message) {
 	d.o.Counts.Heard.Add(1)
-	err := d.local.GuardPeer(ctx, m.From, func(ctx context.Context) error { return d.applyAnnouncement(ctx, m) })
+	err := d.stored.GuardPeer(ctx, m.From, func(ctx context.Context) error { return d.applyAnnouncement(ctx, m) })
 	if err != nil && ctx.Err() == nil {
 		d.o.Logger.Info("apply announcement", "doc", d.id, "peer", m.Via, "err", err)
 	}
@@ -249,7 +249,7 @@ func (d *Doc) applyInline(ctx context.Context, m Message, a wire.Announcement) e
 		heads[i] = crdt.Head{ID: h.ID, Signature: &h.Signature}
 	}
 	// An invalid commit is blamed on the publisher: the forwarding peer could check only its signature.
-	report, err := d.local.Receive(ctx, m.From, blocks, heads)
+	report, err := d.stored.Receive(ctx, m.From, blocks, heads)
 	switch {
 	case len(report.Applied) == 0:
 	case wire.Sealed(m.Data):

@@ -89,7 +89,7 @@ func (d *Doc) nudge(ctx context.Context, topic Topic) bool {
 	var pulls sync.WaitGroup
 	for _, p := range peers[:min(len(peers), nudgesMax)] {
 		pulls.Go(func() {
-			applied, err := d.local.Pull(ctx, p)
+			applied, err := d.carrier.Pull(ctx, p)
 			if err != nil {
 				d.queuePull(pullTask{from: p}) // the background pull waits for busy and slow peers, and logs
 			}

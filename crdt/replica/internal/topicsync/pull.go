@@ -9,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -84,7 +85,7 @@ func (d *Doc) pullLoop(ctx context.Context, topic Topic) {
 // runPull pulls from a peer unless the expected heads have arrived meanwhile. It queues the task again if the peer is
 // busy, or the heads stay missing.
 func (d *Doc) runPull(ctx context.Context, c pullTask) {
-	has, err := d.local.Has(ctx, c.heads...)
+	has, err := d.stored.Has(ctx, c.heads...)
 	satisfied := len(c.heads) > 0 && has
 	if err != nil || satisfied {
 		return
@@ -96,8 +97,8 @@ func (d *Doc) runPull(ctx context.Context, c pullTask) {
 		return
 	}
 
-	applied, err := d.local.Pull(ctx, c.from)
-	if d.o.IsBusy(err) && c.refusals < refusalsMax {
+	applied, err := d.carrier.Pull(ctx, c.from)
+	if station.IsBusy(err) && c.refusals < refusalsMax {
 		pause := retry.Pause(c.refusals)
 		c.refusals++
 		time.AfterFunc(pause, func() { d.queuePull(c) }) // other peers are pulled from meanwhile
@@ -118,7 +119,7 @@ func (d *Doc) runPull(ctx context.Context, c pullTask) {
 	if len(c.heads) == 0 || c.tries == triesMax {
 		return
 	}
-	if has, err := d.local.Has(ctx, c.heads...); err == nil && !has {
+	if has, err := d.stored.Has(ctx, c.heads...); err == nil && !has {
 		c.tries++
 		time.AfterFunc(syncer.AgainDelay, func() { d.queuePull(c) })
 	}

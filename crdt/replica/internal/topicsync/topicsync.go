@@ -31,9 +31,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/held"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
@@ -50,8 +52,7 @@ type Options struct {
 	Hello func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, error)
 	// Introducer is nil if the program itself connects the members.
 	Introducer Introducer
-	Interval   time.Duration    // between two rounds of anti-entropy, on average
-	IsBusy     func(error) bool // reports whether a peer has refused a request for lack of capacity
+	Interval   time.Duration // between two rounds of anti-entropy, on average
 	OnFault    fault.Func
 	Counts     *syncer.Counts
 	Logger     *slog.Logger
@@ -61,7 +62,8 @@ type Options struct {
 type Doc struct {
 	o        Options
 	id       commit.ID
-	local    syncer.Local
+	stored   *stored.Doc
+	carrier  *carrier.Doc
 	begun    <-chan struct{}
 	gone     <-chan struct{}
 	ticket   *held.Ticket
@@ -82,9 +84,10 @@ type Doc struct {
 }
 
 // New returns the sync of a document, and starts nothing. Run also redeems the ticket, while it is online.
-func New(o Options, doc syncer.Doc, ticket *held.Ticket) *Doc {
+func New(o Options, c *carrier.Doc, ticket *held.Ticket) *Doc {
+	doc := c.Stored()
 	return &Doc{
-		o: o, id: doc.ID, local: doc.Local, begun: doc.Begun, gone: doc.Gone, proven: doc.Proven, ticket: ticket,
+		o: o, id: doc.ID(), stored: doc, carrier: c, begun: doc.Begun(), gone: doc.Gone(), proven: c.Proven(), ticket: ticket,
 		news:     make(chan struct{}, 1),
 		nudges:   make(chan struct{}, 1),
 		plain:    make(chan Message, plainMax),
@@ -143,6 +146,6 @@ func (d *Doc) online() bool {
 
 // read returns the result of f for the local document.
 func read[T any](ctx context.Context, d *Doc, f func(*crdt.Doc) T) (v T, err error) {
-	err = d.local.Read(ctx, func(core *crdt.Doc, _ store.Tip) { v = f(core) })
+	err = d.stored.Read(ctx, func(core *crdt.Doc, _ store.Tip) { v = f(core) })
 	return v, err
 }

@@ -1,4 +1,4 @@
-package replica
+package carrier
 
 import (
 	"context"
@@ -14,7 +14,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/candidate"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -23,29 +26,29 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
-// pull fetches missing commits from a peer and returns how many it applied. A fault of the peer
+// Pull fetches missing commits from a peer and returns how many it applied. A fault of the peer
 // ends the pull; commits applied until then stay.
-func (d *Doc) pull(ctx context.Context, from peer.ID) (applied int, err error) {
-	return source{doc: d, from: from}.pull(ctx)
+func (d *Doc) Pull(ctx context.Context, from peer.ID) (applied int, err error) {
+	return Source{doc: d, from: from}.Pull(ctx)
 }
 
-// A source is a peer from which a document is pulled.
-type source struct {
+// A Source is a peer from which a document is pulled.
+type Source struct {
 	doc    *Doc
 	from   peer.ID
 	signer ed25519.PrivateKey // see Doc.request
 }
 
-// pull implements Doc.pull, for any signer.
-func (x source) pull(ctx context.Context) (applied int, err error) {
+// Pull implements Doc.pull, for any signer.
+func (x Source) Pull(ctx context.Context) (applied int, err error) {
 	err = x.doc.stored.GuardPeer(ctx, x.from, func(ctx context.Context) error {
 		end, err := x.doc.pullers.begin(ctx, x.from)
 		if err != nil {
 			return err
 		}
 		defer end()
-		return redial.Across(ctx, x.doc.replica.o.Host, x.from, func() error {
-			return x.doc.replica.withSlot(ctx, func() error { n, err := x.pullAll(ctx); applied += n; return err })
+		return redial.Across(ctx, x.doc.station.Host, x.from, func() error {
+			return x.doc.station.WithSlot(ctx, func() error { n, err := x.pullAll(ctx); applied += n; return err })
 		})
 	})
 	if err != nil {
@@ -54,11 +57,11 @@ func (x source) pull(ctx context.Context) (applied int, err error) {
 	return applied, err
 }
 
-// pullToEnd pulls again for as long as a pull runs out of time while commits arrive. It reports whether any have.
-func (x source) pullToEnd(ctx context.Context) (moved bool, _ error) {
+// PullToEnd pulls again for as long as a pull runs out of time while commits arrive. It reports whether any have.
+func (x Source) PullToEnd(ctx context.Context) (moved bool, _ error) {
 	for {
 		began := time.Now()
-		applied, err := x.pull(ctx)
+		applied, err := x.Pull(ctx)
 		moved = moved || applied > 0
 		if err == nil || applied == 0 || time.Since(began) < stream.Timeout {
 			return moved, err
@@ -103,8 +106,7 @@ func (s *pullers) take(p peer.ID) (ended chan struct{}, mine bool) {
 	return s.running[p], true
 }
 
-func (x source) pullAll(ctx context.Context) (applied int, err error) {
-	r := x.doc.replica
+func (x Source) pullAll(ctx context.Context) (applied int, err error) {
 	if err := x.doc.stored.Charge(x.from, 0); err != nil {
 		return 0, err
 	}
@@ -114,7 +116,7 @@ func (x source) pullAll(ctx context.Context) (applied int, err error) {
 
 	// The request names some local commits, from which the peer infers the missing ones. They may be shown only to a
 	// peer that has proven to know the document.
-	request, err := stored.Query(ctx, &x.doc.stored, func(s *stored.State) wire.Request {
+	request, err := stored.Query(ctx, x.doc.stored, func(s *stored.State) wire.Request {
 		return wire.Request{Kind: wire.Pull, Commits: uint64(s.Core.Recent()), Have: s.Landmarks()}
 	})
 	if err != nil {
@@ -131,7 +133,7 @@ func (x source) pullAll(ctx context.Context) (applied int, err error) {
 	}
 
 	// The peer answers Unclear if those are too few to tell. Set reconciliation then finds the common commits.
-	st, status, err := x.doc.request(ctx, x.signer, x.from, request)
+	st, status, err := x.doc.Request(ctx, x.signer, x.from, request)
 	if err == nil && status == wire.Unclear && known {
 		st.Release()
 		st, status, err = x.requestAfterSurvey(ctx, request.Have)
@@ -141,24 +143,24 @@ func (x source) pullAll(ctx context.Context) (applied int, err error) {
 	}
 	defer st.Release()
 	if status != wire.OK {
-		return 0, &StatusError{x.from, status}
+		return 0, x.doc.station.Refusal(x.from, status)
 	}
 
-	r.set.Counts.Pulled.Add(1)
+	x.doc.set.Counts.Pulled.Add(1)
 	applied, err = x.unpack(ctx, st)
 	if known || applied > 0 { // any stranger can answer OK
-		x.doc.recordPeer(ctx, x.from)
+		x.doc.RecordPeer(ctx, x.from)
 		if err == nil {
 			x.doc.completePulls.Add(1)
 		}
 	}
-	r.set.Counts.Bytes.Add(st.BytesRead)
+	x.doc.set.Counts.Bytes.Add(st.BytesRead)
 	return applied, err
 }
 
 // requestAfterSurvey finds the common commits by set reconciliation, and then requests the rest. If the survey is
 // inconclusive it falls back on the landmarks.
-func (x source) requestAfterSurvey(ctx context.Context, landmarks []commit.ID) (*stream.Stream, wire.Status, error) {
+func (x Source) requestAfterSurvey(ctx context.Context, landmarks []commit.ID) (*stream.Stream, wire.Status, error) {
 	have, err := x.survey(ctx)
 	if err != nil {
 		return nil, 0, fmt.Errorf("reconcile commits: %w", err)
@@ -166,14 +168,14 @@ func (x source) requestAfterSurvey(ctx context.Context, landmarks []commit.ID) (
 	if have == nil {
 		have = landmarks
 	}
-	return x.doc.request(ctx, x.signer, x.from, wire.Request{Kind: wire.Pull, Have: have})
+	return x.doc.Request(ctx, x.signer, x.from, wire.Request{Kind: wire.Pull, Have: have})
 }
 
 // unpack applies a peer's bundle section by section, and returns the number of commits applied.
-func (x source) unpack(ctx context.Context, r io.Reader) (applied int, err error) {
+func (x Source) unpack(ctx context.Context, r io.Reader) (applied int, err error) {
 	bundle := wire.NewBundleReader(r)
 	defer bundle.Close()
-	u := unpacker{source: x}
+	u := unpacker{Source: x}
 	for {
 		section, err := bundle.Next()
 		if err != nil {
@@ -188,9 +190,9 @@ func (x source) unpack(ctx context.Context, r io.Reader) (applied int, err error
 
 // An unpacker applies the sections of one bundle.
 type unpacker struct {
-	source
-	unproven *candidate // a base that takes the next sections until they prove it, or nil
-	applied  int        // commits
+	Source
+	unproven *candidate.Candidate // a base that takes the next sections until they prove it, or nil
+	applied  int                  // commits
 
 	// These concern private documents.
 	whole    bool  // the bundle is the peer's whole history, so the peer lacks the local horizon
@@ -201,7 +203,7 @@ type unpacker struct {
 func (u *unpacker) take(ctx context.Context, s wire.Section) (err error) {
 	switch {
 	case s.Base != nil:
-		u.unproven, err = u.doc.newCandidate(ctx, u.from, *s.Base)
+		u.unproven, err = candidate.FromBase(ctx, u.doc.stored, u.from, *s.Base)
 		u.whole = u.unproven != nil
 		return err
 	case u.unproven != nil:
@@ -214,26 +216,26 @@ func (u *unpacker) take(ctx context.Context, s wire.Section) (err error) {
 // prove applies a section to the unproven base.
 func (u *unpacker) prove(ctx context.Context, s wire.Section) error {
 	b := u.unproven
-	b.size += packer.SizeOf(s)
-	if b.size > wire.SectionSizeMax { // not the peer's fault: writers may have agreed late
-		return fmt.Errorf("base is still unproven after %d bytes: %w", b.size, wire.ErrLimit)
+	b.Size += packer.SizeOf(s)
+	if b.Size > wire.SectionSizeMax { // not the peer's fault: writers may have agreed late
+		return fmt.Errorf("base is still unproven after %d bytes: %w", b.Size, wire.ErrLimit)
 	}
-	b.blocks.Keep(s.Blocks...)
-	report, err := b.core.Apply(s.Blocks, s.Heads)
+	b.Blocks.Keep(s.Blocks...)
+	report, err := b.Core.Apply(s.Blocks, s.Heads)
 	if err != nil {
 		return err
 	}
 	if rejected := stored.Invalid(report); len(rejected) > 0 {
 		return u.blame(fault.DocInvalid, rejected[0].Err)
 	}
-	b.signed = append(b.signed, s.Heads...)
-	b.applied = append(b.applied, report.Applied...)
-	if !b.core.Proven() {
+	b.Signed = append(b.Signed, s.Heads...)
+	b.Applied = append(b.Applied, report.Applied...)
+	if !b.Core.Proven() {
 		return nil
 	}
-	n, err := u.doc.absorb(ctx, u.from, b)
+	n, err := candidate.Absorb(ctx, u.doc.stored, u.from, b)
 	u.applied += n
-	if errors.Is(err, errDiverged) {
+	if errors.Is(err, candidate.ErrDiverged) {
 		u.refused = err // a later amendment may settle the difference
 		return nil
 	}
@@ -256,8 +258,8 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 		return report.Rejected[0].Err
 	}
 	u.whole = u.whole || slices.ContainsFunc(s.Blocks, func(b block.Block) bool { return b.Cid() == u.doc.id.Cid() })
-	incomplete, err := stored.Query(ctx, &u.doc.stored, func(st *stored.State) bool {
-		if u.doc.version.strands(st.Core, s.Heads) {
+	incomplete, err := stored.Query(ctx, u.doc.stored, func(st *stored.State) bool {
+		if u.doc.stored.Private() && st.Core.Compacted() && stored.Lacks(st.Core, s.Heads) { // version 1 excludes such a head
 			u.stranded = true
 		}
 		if _, ok := st.Core.Horizon(); ok {
@@ -275,7 +277,7 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 func (u *unpacker) end(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, io.EOF) && u.refused != nil:
-		u.doc.replica.log.Warn("merge document", "doc", u.doc.id, "peer", u.from, "err", u.refused)
+		u.doc.set.Log.Warn("merge document", "doc", u.doc.id, "peer", u.from, "err", u.refused)
 		return nil
 	case errors.Is(err, io.EOF) && u.stranded && !u.whole:
 		n, err := u.refetch(ctx)
@@ -293,6 +295,21 @@ func (u *unpacker) end(ctx context.Context, err error) error {
 
 // blame reports a fault of the peer and returns err.
 func (u *unpacker) blame(f fault.Kind, err error) error {
-	u.doc.replica.o.OnFault(u.from, f)
+	u.doc.set.OnFault(u.from, f)
 	return err
+}
+
+// Fetch remembers a peer, such as a ticket's issuer, pulls the document from it, and waits for the first commit. For
+// signer, see Doc.request.
+func (d *Doc) Fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.AddrInfo) error {
+	d.proven.Add(from.ID)
+	if err := d.syncer.Remember(ctx, from); err != nil {
+		return fmt.Errorf("join document %s: %w", d.id, err)
+	}
+	x := Source{doc: d, from: from.ID, signer: signer}
+	pull := func() (bool, error) { return x.PullToEnd(ctx) }
+	if err := retry.Do(ctx, stream.Timeout, station.IsBusy, func() error { return d.WithReconnect(ctx, from, pull) }); err != nil {
+		return err
+	}
+	return d.stored.AwaitFirstCommit(ctx)
 }

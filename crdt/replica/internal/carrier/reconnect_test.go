@@ -1,4 +1,4 @@
-package replica
+package carrier
 
 import (
 	"fmt"
@@ -9,6 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -20,10 +22,10 @@ func TestReconnectRepeatsAfterTimeout(t *testing.T) {
 	}
 	defer net.Close()
 	own, issuer := net.Hosts()[0], net.Hosts()[1].ID()
-	d := &Doc{replica: &Replica{o: Options{Host: own}}}
+	d := New(new(stored.Doc), &station.Station{Options: station.Options{Host: own}})
 	ctx := redial.WithPatience(t.Context(), redial.Patience{Limit: time.Hour})
 	requests := 0
-	err = d.withReconnect(ctx, peer.AddrInfo{ID: issuer}, func() (bool, error) {
+	err = d.WithReconnect(ctx, peer.AddrInfo{ID: issuer}, func() (bool, error) {
 		if requests++; requests > 1 {
 			return true, nil
 		}

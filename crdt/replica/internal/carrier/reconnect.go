@@ -1,4 +1,4 @@
-package replica
+package carrier
 
 import (
 	"context"
@@ -12,17 +12,22 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
-// errGaveUp means that an issuer, lost in the middle of a Join, has not come back in time.
-var errGaveUp = fmt.Errorf("the rest of the document is %w", block.ErrNotFound)
+// ErrRedeemed means that a ticket is used, expired or unknown to its issuer.
+var ErrRedeemed = errors.New("ticket is not valid any more")
 
-// connect connects to a ticket's issuer. A resumed Join waits for an issuer that is away.
-func (d *Doc) connect(ctx context.Context, issuer peer.AddrInfo) error {
-	h, patience, began := d.replica.o.Host, redial.PatienceOf(ctx), time.Now()
+// ErrGaveUp means that an issuer, lost in the middle of a Join, has not come back in time.
+var ErrGaveUp = fmt.Errorf("the rest of the document is %w", block.ErrNotFound)
+
+// Connect connects to a ticket's issuer. A resumed Join waits for an issuer that is away.
+func (d *Doc) Connect(ctx context.Context, issuer peer.AddrInfo) error {
+	h, patience, began := d.station.Host, redial.PatienceOf(ctx), time.Now()
 	err := redial.Connect(ctx, h, issuer)
 	if err == nil {
 		err = redial.Direct(ctx, h, issuer.ID)
@@ -45,15 +50,15 @@ func (d *Doc) connect(ctx context.Context, issuer peer.AddrInfo) error {
 }
 
 func (d *Doc) explainDial(err error) error {
-	own, _ := d.replica.o.Host.Network().InterfaceListenAddresses() // they only improve the error message
+	own, _ := d.station.Host.Network().InterfaceListenAddresses() // they only improve the error message
 	return dialerr.Explain("the ticket's issuer", err, own)
 }
 
-// withReconnect calls request. If the issuer is lost after it has answered, withReconnect redials it and calls request
+// WithReconnect calls request. If the issuer is lost after it has answered, WithReconnect redials it and calls request
 // again, for as long as the redial.Patience of ctx allows without progress. request reports whether it has made
 // progress.
-func (d *Doc) withReconnect(ctx context.Context, issuer peer.AddrInfo, request func() (moved bool, err error)) error {
-	h, patience := d.replica.o.Host, redial.PatienceOf(ctx)
+func (d *Doc) WithReconnect(ctx context.Context, issuer peer.AddrInfo, request func() (moved bool, err error)) error {
+	h, patience := d.station.Host, redial.PatienceOf(ctx)
 	began, begun := time.Now().Add(-redial.QuietTime), patience.Resumed // the issuer may just have answered the step before
 	for end := (time.Time{}); ; patience.Tell(redial.Moving) {
 		before := h.Network().ConnsToPeer(issuer.ID)
@@ -62,7 +67,7 @@ func (d *Doc) withReconnect(ctx context.Context, issuer peer.AddrInfo, request f
 		silent := isTimeout(err)
 		lost := silent || !redial.Connected(h, issuer.ID) || slices.ContainsFunc(before, network.Conn.IsClosed) || errors.Is(err, network.ErrReset)
 		begun = begun || redial.HeardSince(h, issuer.ID, began)
-		if err == nil || patience.Limit <= 0 || !lost || !begun || isRefusal(err) || ctx.Err() != nil {
+		if err == nil || patience.Limit <= 0 || !lost || !begun || IsRefusal(err) || ctx.Err() != nil {
 			return err
 		}
 		if moved || end.IsZero() {
@@ -90,7 +95,7 @@ func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Ti
 	patience, supplied := redial.PatienceOf(ctx), d.completePulls.Load()
 	for time.Now().Before(end) {
 		patience.Tell(redial.PeerAway)
-		err := redial.Dial(ctx, d.replica.o.Host, issuer)
+		err := redial.Dial(ctx, d.station.Host, issuer)
 		if err == nil {
 			return nil
 		}
@@ -104,5 +109,10 @@ func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Ti
 			return fmt.Errorf("wait for the issuer to come back: %w: %w", why, ctx.Err())
 		}
 	}
-	return fmt.Errorf("%w after a wait of %s: %w", errGaveUp, patience.Limit, why)
+	return fmt.Errorf("%w after a wait of %s: %w", ErrGaveUp, patience.Limit, why)
+}
+
+// IsRefusal reports whether err is an issuer's final refusal of a ticket.
+func IsRefusal(err error) bool {
+	return errors.Is(err, station.Status(wire.Unknown)) || errors.Is(err, ErrRedeemed)
 }
