@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
@@ -253,7 +254,7 @@ func (m *reporter) pull(ctx context.Context, doc commit.ID) (moved bool, _ error
 		w := &Workspace{d, d.place.space.Load()}
 		d = w.local(ctx, doc)
 		if d == nil {
-			if err := c.replica.checkOffer(ctx, m.peer, doc, c.signer); err != nil {
+			if err := membersync.CheckOffer(ctx, &c.replica.station, m.peer, doc, c.signer); err != nil {
 				return false, err
 			}
 			return false, w.fetchFrom(ctx, m.peer, doc, c.signer)

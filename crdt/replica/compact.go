@@ -2,18 +2,13 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"time"
 
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/compaction"
 )
-
-// horizonMin is how many commits must follow a horizon before the next one is named. Each horizon costs two commits,
-// and every replica must compute its base.
-const horizonMin = 16
 
 // Compaction describes how much of a document's history this node has dropped.
 type Compaction struct {
@@ -64,23 +59,11 @@ func (d *Doc) compactAndSweep(ctx context.Context, now bool) (c Compaction, err 
 	if err != nil {
 		return c, fmt.Errorf("compact %s: %w", d.id, err)
 	}
-	swept := make(chan error, 1)
-	if !d.stored.Spawn(func() { swept <- d.stored.Sweep() }) {
-		return c, fmt.Errorf("compact %s: %w", d.id, ErrClosed)
-	}
-	select {
-	case err = <-swept:
-	case <-ctx.Done():
-		err = fmt.Errorf("%w: %w", errSweeping, ctx.Err())
-	}
-	if err != nil {
+	if err := d.stored.AwaitSweep(ctx); err != nil {
 		return c, fmt.Errorf("compact %s: %w", d.id, err)
 	}
 	return c, nil
 }
-
-// errSweeping means that a compaction or Forget has taken effect, but has not finished deleting the old data.
-var errSweeping = errors.New("the change took effect, and the old data is still being deleted")
 
 // resumeCuts restarts the sweeps that the last run left unfinished.
 func (r *Replica) resumeCuts(ctx context.Context) error {
@@ -95,55 +78,29 @@ func (r *Replica) resumeCuts(ctx context.Context) error {
 	return err
 }
 
-// retire erases the content of deleted items, and names a horizon.
-func retire(c *stored.Change) error {
-	core := c.State.Core
-	if core.Role(commit.AuthorOf(c.Key)) >= commit.Manage {
-		err := core.EraseDeleted()
-		if errors.Is(err, crdt.ErrEpoch) {
-			err = errors.Join(c.PrepareEdit(), core.EraseDeleted())
-		}
-		if err == nil {
-			_, err = c.SealAll()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	blocks, _, err := core.Retire(c.Key, c.Now)
-	c.Add(blocks...)
-	if err != nil {
-		return err
-	}
-	return leaveTrails(c)
+func (d *privateDoc) compact(ctx context.Context, now bool) (Compaction, error) {
+	c, err := d.compaction.Compact(ctx, now)
+	return Compaction(c), err
 }
 
-// leaveTrails keeps cursors valid beyond the pending horizon and the one in effect. The manager that names a horizon
-// does that, unless it runs release 0.3.0, so the other writers check before they agree and before they compact.
-func leaveTrails(c *stored.Change) error {
-	current, _ := c.State.Core.Horizon()
-	if err := leaveTrail(c, current); err != nil {
-		return err
-	}
-	pending, _, _ := c.State.Core.Pending()
-	return leaveTrail(c, pending)
+func (d *publicDoc) compact(ctx context.Context, _ bool) (Compaction, error) {
+	c, err := compaction.Public(ctx, &d.stored)
+	return Compaction(c), err
 }
 
-func leaveTrail(c *stored.Change, horizon commit.ID) error {
-	core := c.State.Core
-	if core.Locked() > 0 || core.Role(commit.AuthorOf(c.Key)) < commit.Write {
-		return nil
-	}
-	needed, err := core.NeedsTrail(horizon)
-	if err != nil || !needed {
-		return err
-	}
-	if err := c.PrepareEdit(); err != nil {
-		return err
-	}
-	if err := core.LeaveTrail(horizon); err != nil {
-		return err
-	}
-	_, err = c.SealAll()
-	return err
+func (o Options) compaction() compaction.Options {
+	return compaction.Options{Wait: o.HorizonWait, Auto: o.AutoCompact}
 }
+
+// compactable implements compaction.Docs. It omits the indexes of linked devices.
+type compactable struct{ shelf *privateShelf }
+
+func (x compactable) Listed() []*compaction.Doc {
+	return convert(x.shelf.only(x.shelf.replica.Docs()), compactionOf)
+}
+
+func (x compactable) Loaded() []*compaction.Doc {
+	return convert(slices.DeleteFunc(x.shelf.loaded(), (*privateDoc).isIndex), compactionOf)
+}
+
+func compactionOf(d *privateDoc) *compaction.Doc { return d.compaction }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
@@ -20,12 +19,7 @@ const (
 	Full       SizeWarning = "full"        // from 31 MiB: automatic compaction stops, while edits and sync go on
 )
 
-const (
-	nearlyFullSize = crdt.BaseSizeMax / 4 * 3
-	fullSize       = crdt.BaseSizeMax - 1<<20 // leaves room for the members and keys
-)
-
-// CompactionStatus says what the compaction of a private document waits for.
+// Status says what the compaction of a private document waits for.
 type CompactionStatus struct {
 	// Awaited are the writers whose votes a named horizon lacks, sorted.
 	Awaited []commit.Author
@@ -34,58 +28,16 @@ type CompactionStatus struct {
 	SizeWarning SizeWarning
 }
 
-// CompactionStatus returns that status, and changes nothing. The error is [crdt.ErrVersion] unless the document is private.
+// Status returns that status, and changes nothing. The error is [crdt.ErrVersion] unless the document is private.
 func (d *Doc) CompactionStatus(ctx context.Context) (status CompactionStatus, err error) {
 	err = d.stored.Use(ctx, func(s *stored.State) error {
 		p, ok := d.asPrivate()
 		if !ok {
 			return fmt.Errorf("read compaction of %s: %w", d.id, crdt.ErrVersion)
 		}
-		status = CompactionStatus{SizeWarning: p.horizon.gauge.read(s)}
-		_, status.Awaited, _ = s.Core.Pending()
-
-		next, err := d.replica.store.Horizon(ctx, d.id)
-		if hasHistory(s.Core, next.At) {
-			status.Due = next.Seen.Add(d.replica.o.HorizonWait)
-		}
+		now, err := p.compaction.StatusOf(ctx, s)
+		status = CompactionStatus{Awaited: now.Awaited, Due: now.Due, SizeWarning: SizeWarning(now.SizeWarning)}
 		return err
 	})
 	return status, err
-}
-
-const (
-	// growthMax bounds the bytes of a base that one byte of a commit produces.
-	growthMax = 2
-	// driftMax is how many bytes the log may grow before it ends the gauge's rest.
-	driftMax = 256 << 10
-	// gaugeRest is the pause after a measurement, as a multiple of its duration.
-	gaugeRest = 20
-)
-
-// A gauge follows the size of a document's content. A measurement walks all of it under the document's lock, and an app
-// may ask after every edit. So the gauge measures only a large document, and rests while the edits are small.
-type gauge struct {
-	size  int       // bytes
-	at    store.Tip // of the log then
-	rests time.Time // until then
-}
-
-func (g *gauge) read(s *stored.State) SizeWarning {
-	if s.Tip.BaseSize()+growthMax*s.Tip.Size < nearlyFullSize {
-		return ""
-	}
-
-	isClose := s.Tip.First == g.at.First && s.Tip.Size < g.at.Size+driftMax
-	if began := time.Now(); !isClose || (s.Tip.End != g.at.End && !began.Before(g.rests)) {
-		g.size, g.at = s.Core.ContentSize(), s.Tip
-		g.rests = time.Now().Add(gaugeRest * time.Since(began))
-	}
-
-	switch {
-	case g.size >= fullSize:
-		return Full
-	case g.size >= nearlyFullSize:
-		return NearlyFull
-	}
-	return ""
 }

@@ -84,16 +84,16 @@ func (r *Replica) forget(ctx context.Context, d *Doc) error {
 	d.forgetPeers(ctx)
 	swept := make(chan error, 1)
 	if !r.set.Spawn(func() { swept <- r.purge(d.id) }) {
-		return fmt.Errorf("%w: %w", errSweeping, ErrClosed)
+		return fmt.Errorf("%w: %w", stored.ErrSweeping, ErrClosed)
 	}
 	select {
 	case err := <-swept:
 		if err != nil {
-			return fmt.Errorf("%w: %w", errSweeping, err)
+			return fmt.Errorf("%w: %w", stored.ErrSweeping, err)
 		}
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", errSweeping, ctx.Err())
+		return fmt.Errorf("%w: %w", stored.ErrSweeping, ctx.Err())
 	}
 }
 

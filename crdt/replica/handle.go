@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
@@ -24,7 +25,7 @@ type handle struct{ *Doc }
 
 func (h handle) Gone() <-chan struct{}                 { return h.stored.Gone() }
 func (h handle) CheckRemoved() error                   { return h.stored.CheckRemoved() }
-func (h handle) CheckMember(ctx context.Context) error { return h.checkMember(ctx) }
+func (h handle) CheckMember(ctx context.Context) error { return membership.CheckMember(ctx, &h.stored) }
 func (h handle) Forget(ctx context.Context) error      { return h.replica.forget(ctx, h.Doc) }
 
 func (h handle) Copy(ctx context.Context) (*crdt.Doc, error) { return h.stored.OpenCopy(ctx) }
@@ -34,7 +35,7 @@ func (h handle) Introduce(ctx context.Context, who peer.AddrInfo) error {
 	if !ok {
 		return fmt.Errorf("introduce a member of %s: the document is not private: %w", h.id, crdt.ErrVersion)
 	}
-	return p.introduce(ctx, who)
+	return p.members.Introduce(ctx, who)
 }
 
 func (h handle) Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error {
@@ -48,12 +49,12 @@ func (h handle) PullProven(ctx context.Context, from peer.ID) error {
 }
 
 func (h handle) ChangeMembers(ctx context.Context, f func(*crdt.Doc, func(crdt.Amendment) error) error) error {
-	_, err := h.changeMembers(ctx, func(m *amending) error { return f(m.core, m.amend) })
+	_, err := membership.Change(ctx, &h.stored, func(m *membership.Amending) error { return f(m.Core, m.Amend) })
 	return err
 }
 
 func (h handle) Expel(ctx context.Context, device commit.Author) error {
-	h.syncBriefly(ctx) // an index of devices holds no work of the user
+	h.syncIfPrivate(ctx) // an index of devices holds no work of the user
 	_, err := h.remove(ctx, device, RemoveOptions{Device: true})
 	return err
 }
@@ -131,7 +132,7 @@ func (v view[D]) Fetch(ctx context.Context, id commit.ID, name string, from peer
 		if err != nil {
 			return err
 		}
-		return d.checkMember(ctx)
+		return membership.CheckMember(ctx, &d.stored)
 	})
 	return err
 }

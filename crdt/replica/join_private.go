@@ -14,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
@@ -55,12 +55,12 @@ func (x *privateShelf) join(ctx context.Context, t Ticket, name string) (*Doc, e
 		if carrier.IsRefusal(away) {
 			return fmt.Errorf("%w; the ticket may be for another device, or this one was removed: %w", away, crdt.ErrRole)
 		}
-		if err := cmp.Or(away, d.checkMember(ctx)); err != nil {
+		if err := cmp.Or(away, membership.CheckMember(ctx, &d.stored)); err != nil {
 			return err
 		}
 
 		for _, p := range t.Others {
-			d.introduceMember(ctx, p)
+			d.members.IntroduceMember(ctx, p)
 		}
 		return nil
 	})
@@ -103,34 +103,6 @@ func (d *privateDoc) checkHeads(ctx context.Context, from peer.ID, heads []commi
 	})
 }
 
-// checkMember returns nil if this device has a role in the private document.
-func (d *Doc) checkMember(ctx context.Context) error {
-	if err := d.stored.CheckRemoved(); err != nil {
-		return err
-	}
-	return d.stored.ExplainRole(ctx, d.stored.Use(ctx, func(s *stored.State) error {
-		switch {
-		case s.Core.Len() > 0 && !s.Core.Private():
-			return fmt.Errorf("join document %s: it is not private: %w", d.id, crdt.ErrVersion)
-		case s.Core.Role(d.replica.author) == commit.None:
-			return fmt.Errorf("join document %s: %w", d.id, crdt.ErrRole)
-		}
-		return nil
-	}))
-}
-
-// introduceMember records a peer's addresses if it is a member. A failure is only logged, since they merely speed up
-// finding it.
-func (d *privateDoc) introduceMember(ctx context.Context, p peer.AddrInfo) {
-	device, _ := roster.Device(p.ID) // the zero Author has no role
-	if role, err := d.stored.Role(ctx, device); err != nil || role == commit.None || device == d.replica.author {
-		return
-	}
-	if err := d.introduce(ctx, p); err != nil {
-		d.replica.log.Info("record peer of document", "doc", d.id, "peer", p.ID, "err", err)
-	}
-}
-
 // redemption includes this device's card, for which the issuer wraps the keys.
 func (d *privateDoc) redemption(secret [32]byte) wire.Request {
 	return wire.Request{Kind: wire.Redeem, Secret: secret, Card: new(d.replica.Card())}
@@ -146,7 +118,7 @@ func (d *privateDoc) refusal(status wire.Status, rest io.Reader) error {
 	_, _ = io.ReadFull(rest, reason[:]) // without one, it stays refusedInvalid
 	switch reason[0] {
 	case refusedCancelled:
-		return errCancelled
+		return membership.ErrCancelled
 	case refusedCut:
 		return fmt.Errorf("%w for this device: %w; ask for a ticket to read, or for: p2pnode doc invite --revive", ErrRedeemed, ErrCut)
 	case refusedPerson:

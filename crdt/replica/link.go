@@ -91,7 +91,7 @@ func (r *Replica) JoinLink(ctx context.Context, t Ticket, name string) error {
 	}
 	// The device is linked by now, and Run repeats the following steps if they fail.
 	_ = r.linking(ctx, r.links.Sync)
-	d.syncBriefly(ctx)
+	d.syncIfPrivate(ctx)
 	return nil
 }
 

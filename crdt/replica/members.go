@@ -1,16 +1,14 @@
 package replica
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 )
 
 // Card returns this device's contact card, with which a manager invites it to a private document.
@@ -56,79 +54,8 @@ func (d *Doc) Devices(ctx context.Context) ([]crdt.Device, error) {
 // after a removal, and wraps the keys for new members. It returns the amendment's ID once all that is on disk.
 // InviteCard, SetRole and Remove are the usual ways to call it; they check more.
 func (d *Doc) Amend(ctx context.Context, a crdt.Amendment) (commit.ID, error) {
-	return d.changeMembers(ctx, func(m *amending) error { return m.amend(a) })
+	return membership.Change(ctx, &d.stored, func(m *membership.Amending) error { return m.Amend(a) })
 }
 
-// amending is a change that amends the membership.
-type amending struct {
-	*stored.Change
-	core *crdt.Doc
-	last commit.ID // the latest amendment, or zero
-	// removes is set once an amendment has ended a grant.
-	removes bool
-}
-
-// amend makes an amendment in a document that has members of its own. After a refusal the state is intact.
-func (m *amending) amend(a crdt.Amendment) error {
-	if err := checkOwnMembers(m.core); err != nil {
-		return err
-	}
-	if err := m.emit(a); err != nil {
-		return err
-	}
-	m.removes = m.removes || a.Remove != nil
-	return nil
-}
-
-// emit makes an amendment in any document, and leaves a new key to the next edit.
-func (m *amending) emit(a crdt.Amendment) error {
-	b, head, report, err := m.core.Amend(m.Key, m.Now, a)
-	if err != nil {
-		return err
-	}
-	m.Add(b)
-	m.Report.Void = append(m.Report.Void, report.Void...)
-	m.Report.Restored = append(m.Report.Restored, report.Restored...)
-	m.last = head.ID
-	return nil
-}
-
-// changeMembers writes the amendments that f makes, with a new key if they remove a member, and with keys for new
-// members. It returns the last amendment, or the zero ID.
-func (d *Doc) changeMembers(ctx context.Context, f func(*amending) error) (commit.ID, error) {
-	turn, err := d.stored.TakeTurn(ctx)
-	if err != nil {
-		return commit.ID{}, fmt.Errorf("change members of %s: %w", d.id, err)
-	}
-	id, err := d.version.changeMembersInTurn(ctx, turn, f)
-	turn.End()
-	return id, d.stored.ExplainRole(ctx, err)
-}
-
-func (d *privateDoc) changeMembersInTurn(ctx context.Context, turn stored.Turn, f func(*amending) error) (commit.ID, error) {
-	if err := d.stored.CheckRemoved(); err != nil {
-		return commit.ID{}, err
-	}
-	var m amending
-	var refused error // the pending edits of others must still be written
-	_, err := turn.Write(ctx, func(c *stored.Change) error {
-		if err := c.MergeHeads(); err != nil {
-			return err
-		}
-		m = amending{Change: c, core: c.State.Core}
-		refused = f(&m)
-		if m.last == (commit.ID{}) {
-			return nil
-		}
-		if m.removes {
-			if err := c.Rekey(); err != nil {
-				return err
-			}
-		}
-		return c.Supply()
-	})
-	if err := cmp.Or(err, refused); err != nil {
-		return commit.ID{}, err
-	}
-	return m.last, nil
-}
+// ErrInWorkspace means an attempt to change the members of one document of a workspace.
+var ErrInWorkspace = membership.ErrInWorkspace

@@ -16,6 +16,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
+// horizonWaitDefault leaves time to notice a stolen device, or to bring an old backup online.
+const horizonWaitDefault = 30 * 24 * time.Hour
+
 // FaultKind is a way for a peer to misbehave, in any protocol. Its methods Protocol and String name it, and Weight
 // returns its penalty to a peer score, from 0 to 100.
 type FaultKind = fault.Kind

@@ -3,13 +3,16 @@ package replica
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/compaction"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
@@ -26,22 +29,24 @@ type privateShelf struct {
 // version.
 type privateDoc struct {
 	*Doc
-	mesh         *meshsync.Doc
-	supplying    atomic.Bool // supplyKeys is scheduled
-	wantsHorizon atomic.Bool // the last result of needsHorizon, which can be read without keeping the document loaded
-	place        place
+	mesh       *meshsync.Doc
+	members    *membersync.Doc
+	supplier   *membership.Supplier
+	compaction *compaction.Doc
+	place      place
 
 	// The document's mu guards the following.
 	keeping docKeeping
-	horizon horizonWatch
 }
 
 func (x *privateShelf) open(doc *Doc) (version, syncer.Syncer) {
 	d := &privateDoc{Doc: doc}
 	d.stored.Init(x.replica.set, stored.Entry{ID: d.id, Name: d.name, Private: true}, d)
 	d.carrier = carrier.New(&d.stored, &x.replica.station)
-	d.mesh = x.replica.mesh.NewDoc(d.carrier)
-	d.carrier.Bind(d, d.mesh)
+	d.members = membersync.New(d.carrier, x.replica.mesh, d, d.noteRemoval)
+	d.mesh = d.members.Mesh()
+	d.supplier = membership.NewSupplier(d.members)
+	d.compaction = compaction.New(x.replica.o.compaction(), d.members, d.IsKeeper)
 	return d, d.mesh
 }
 
@@ -105,7 +110,7 @@ func (x *privateShelf) OfferAgain(doc commit.ID, member commit.Author) {
 // resumeLoaded schedules the background work of the documents that were loaded before Run.
 func (x *privateShelf) resumeLoaded(ctx context.Context) {
 	for _, d := range x.loaded() {
-		_ = d.stored.Use(ctx, func(s *stored.State) error { d.supplySoon(s); d.maintainHorizonSoon(s); return nil })
+		_ = d.stored.Use(ctx, func(s *stored.State) error { d.supplier.SupplySoon(s); d.compaction.MaintainHorizonSoon(s); return nil })
 	}
 }
 
@@ -129,8 +134,8 @@ func (d *privateDoc) NoteLog(s *stored.State, amended bool) {
 	d.notePlace(s, amended)
 	d.mesh.Update(s.Core, s.Tip, amended)
 
-	d.supplySoon(s)
-	d.maintainHorizonSoon(s)
+	d.supplier.SupplySoon(s)
+	d.compaction.MaintainHorizonSoon(s)
 	d.noteKeeping(s)
 }
 
@@ -157,15 +162,6 @@ func (d *privateDoc) RemovedBy() (commit.Author, bool) {
 	return d.mesh.RemovedBy()
 }
 
-// introduce records the addresses of a peer that has a private document, and allows requests to it even if the local
-// roster does not name it yet.
-func (d *privateDoc) introduce(ctx context.Context, who peer.AddrInfo) error {
-	if !d.mesh.IsMember(who.ID) {
-		d.carrier.Proven().Add(who.ID)
-	}
-	return d.mesh.Remember(ctx, who)
-}
-
 // NoteWritten sends this device's commits to the members, and has the linked devices brought up to date.
 func (d *privateDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
 	if len(c.Own) > 0 {
@@ -182,4 +178,15 @@ func (x *privateShelf) loaded() (list []*privateDoc) {
 		}
 	}
 	return list
+}
+
+// noteRemoval hears that a member has proven this device's removal.
+func (d *privateDoc) noteRemoval(proof []block.Block) {
+	d.followRecovery(proof)
+	d.noteChange()
+	d.announceRemoval()
+}
+
+func (d *privateDoc) Explain(ctx context.Context, err error) error {
+	return membership.Explain(ctx, &d.stored, err)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
@@ -63,15 +64,23 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 	heard := make(answers)
 	d, err := r.fetchAs(ctx, key, o, heard)
 	if err == nil {
-		removal, err = d.recover(ctx, key, o, heard)
+		err = d.checkCut(ctx, o.RemoveOptions)
 	}
 	if err != nil {
 		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 	}
-	for _, p := range o.From {
-		d.introduceMember(ctx, clonePeer(p))
+
+	e, err := d.recover(ctx, key, o, r.Card())
+	if err != nil {
+		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 	}
-	d.syncBriefly(ctx)
+	removal = Removal{Commit: e.Commit, Removed: e.Removed, Invited: e.Invited}
+	removal.Recovery = Recovery{Reached: heard.count(), Unreached: heard.silent(e.Staying, r.author)}
+
+	for _, p := range o.From {
+		d.members.IntroduceMember(ctx, clonePeer(p))
+	}
+	d.members.SyncBriefly(ctx)
 	if w := d.indexed(); w != nil {
 		if _, err := w.Settle(ctx, SettleOptions{Key: &key}); err != nil {
 			return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
@@ -83,33 +92,33 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 	return d.Doc, removal, nil
 }
 
-func (d *privateDoc) recover(ctx context.Context, key RecoveryKey, o RecoverOptions, heard answers) (removal Removal, err error) {
+// recover makes the device with this card an owner, in place of the lost one.
+func (d *privateDoc) recover(ctx context.Context, key RecoveryKey, o RecoverOptions, card commit.Card) (removal membership.Effect, err error) {
 	r := d.replica
 	cloned, err := r.store.Cloned(ctx, d.id)
-	if err := cmp.Or(err, d.checkCut(ctx, o.RemoveOptions)); err != nil {
+	if err != nil {
 		return removal, err
 	}
-	err = d.commitAs(ctx, key, func(m *amending) (err error) {
-		if err := checkOwnMembers(m.core); err != nil {
+	err = d.commitAs(ctx, key, func(m *membership.Amending) (err error) {
+		if err := membership.CheckOwnMembers(m.Core); err != nil {
 			return err
 		}
-		mayBeLost := cloned && o.Lost == (commit.Author{}) && roster.Everyone(m.core).Has(r.author)
+		mayBeLost := cloned && o.Lost == (commit.Author{}) && roster.Everyone(m.Core).Has(r.author)
 		if mayBeLost || o.Lost == r.author {
 			return errSameKey
 		}
-		removal, err = m.recover(r.Card(), o)
-		removal.Recovery = Recovery{Reached: heard.count(), Unreached: heard.silent(m.core.Devices(), r.author)}
+		removal, err = replaceOwner(m, card, o)
 		return err
 	})
 	if err != nil {
-		return Removal{}, err
+		return membership.Effect{}, err
 	}
 	return removal, nil
 }
 
 // commitAs runs f with the recovery key as the author, and stores its commits. That takes a copy of the document, since
 // a crdt.Doc has one author.
-func (d *privateDoc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) error) error {
+func (d *privateDoc) commitAs(ctx context.Context, key RecoveryKey, f func(*membership.Amending) error) error {
 	a, err := d.stored.Archive(ctx)
 	if err != nil {
 		return err
@@ -117,7 +126,7 @@ func (d *privateDoc) commitAs(ctx context.Context, key RecoveryKey, f func(*amen
 
 	// Build the copy from an archive, and run f on it.
 	s := &stored.State{Blocks: stored.NewBlockCache(d.replica.store)}
-	m := &amending{Change: &stored.Change{State: s, Key: key.signing(), Now: uint64(time.Now().UnixMilli())}}
+	m := &membership.Amending{Change: &stored.Change{State: s, Key: key.signing(), Now: uint64(time.Now().UnixMilli())}}
 	err = d.stored.GuardCopy(func() (err error) {
 		s.Blocks.Keep(a.Blocks...)
 		if s.Core, err = a.Open(commit.AuthorOf(m.Key), s.Blocks); err != nil {
@@ -129,11 +138,11 @@ func (d *privateDoc) commitAs(ctx context.Context, key RecoveryKey, f func(*amen
 		if _, err := a.Import(s.Core); err != nil {
 			return err
 		}
-		m.core = s.Core
-		if m.core.Role(commit.AuthorOf(m.Key)) != commit.Recovery {
+		m.Core = s.Core
+		if m.Core.Role(commit.AuthorOf(m.Key)) != commit.Recovery {
 			return fmt.Errorf("%w: it belongs to another document", ErrRecoveryKey)
 		}
-		m.core.Hold(func() error { return d.hold(s) }) // the copy needs no lock
+		m.Core.Hold(func() error { return d.hold(s) }) // the copy needs no lock
 		if err := m.MergeHeads(); err != nil {
 			return err
 		}
@@ -151,32 +160,31 @@ func (d *privateDoc) commitAs(ctx context.Context, key RecoveryKey, f func(*amen
 	return d.storeOwn(ctx, m.Own, heads)
 }
 
-// recover makes a card's device an owner, and removes the lost one.
-func (m *amending) recover(card commit.Card, o RecoverOptions) (Removal, error) {
-	before := roster.Of(m.core)
+// replaceOwner makes a card's device an owner, and removes the lost one.
+func replaceOwner(m *membership.Amending, card commit.Card, o RecoverOptions) (membership.Effect, error) {
+	before := roster.Of(m.Core)
 	lost, err := lostOwner(before, card.Device, o)
 	if err != nil {
-		return Removal{}, err
+		return membership.Effect{}, err
 	}
 	grants := []commit.Grant{{Card: card, Role: commit.Owner}}
 	var x crdt.Removal
 	switch {
 	case lost != commit.Author{}:
-		if x, err = roster.Target(m.core, lost, o.Device); err == nil {
+		if x, err = roster.Target(m.Core, lost, o.Device); err == nil {
 			x.Cut = o.Cut
-			err = roster.Revoke(m.core, m.amend, x, grants)
+			err = roster.Revoke(m.Core, m.Amend, x, grants)
 		}
-	case m.core.Role(card.Device) < commit.Owner: // concurrent recoveries have left no owner
-		err = m.amend(crdt.Amendment{Grants: grants})
+	case m.Core.Role(card.Device) < commit.Owner: // concurrent recoveries have left no owner
+		err = m.Amend(crdt.Amendment{Grants: grants})
 	default:
-		return Removal{}, nil
+		return membership.Effect{Staying: before}, nil
 	}
 	if err != nil {
-		return Removal{}, err
+		return membership.Effect{}, err
 	}
-	removal := removalEffect(before, m.core.Devices(), x)
-	removal.Commit = m.last
-	removal.Invited = roster.List(removal.Invited).Filter(func(d crdt.Device) bool { return d.Card.Device != card.Device })
+	removal := m.EffectOf(x, before)
+	removal.Invited = removal.Invited.Filter(func(d crdt.Device) bool { return d.Card.Device != card.Device })
 	return removal, cmp.Or(m.Rekey(), m.Supply())
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
@@ -48,7 +49,7 @@ func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 	if _, ok := d.asPrivate(); !ok && o.Key != nil {
 		return w, errNoRecoveryKey
 	}
-	d.syncBriefly(ctx)
+	d.syncIfPrivate(ctx)
 	if w, err = d.reapply(ctx, o); err != nil {
 		return w, err
 	}
@@ -59,29 +60,29 @@ func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 		}
 		w.Edits = append(w.Edits, edits...)
 	}
-	d.syncBriefly(ctx)
+	d.syncIfPrivate(ctx)
 	return w, nil
 }
 
 // reapply is Reapply for this document alone, without the network.
 func (d *Doc) reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
 	// The removals come first. With the recovery key they are made in its name.
-	remove := func(m *amending) (err error) {
-		me, _ := roster.Of(m.core).Find(d.replica.author)
+	remove := func(m *membership.Amending) (err error) {
+		me, _ := roster.Of(m.Core).Find(d.replica.author)
 		if me.Role != commit.Owner {
 			return fmt.Errorf("apply lost work to %s: this device is no owner: %w", d.id, crdt.ErrRole)
 		}
-		if w, err = m.core.LostWork(); err != nil {
+		if w, err = m.Core.LostWork(); err != nil {
 			return err
 		}
-		if checkOwnMembers(m.core) != nil { // they are repeated in the workspace's index
+		if membership.CheckOwnMembers(m.Core) != nil { // they are repeated in the workspace's index
 			return m.Supply()
 		}
 		for _, a := range w.Removals {
 			if o.Key != nil { // its revocations must name an owner
 				a.Grants = append(a.Grants, me.Grant)
 			}
-			if err := m.amend(a); err != nil && !errors.Is(err, crdt.ErrMember) { // an earlier one may have voided its invitation
+			if err := m.Amend(a); err != nil && !errors.Is(err, crdt.ErrMember) { // an earlier one may have voided its invitation
 				return err
 			}
 		}
@@ -92,7 +93,7 @@ func (d *Doc) reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 		p, _ := d.asPrivate()
 		err = p.commitAs(ctx, *o.Key, remove)
 	} else {
-		_, err = d.changeMembers(ctx, remove)
+		_, err = membership.Change(ctx, &d.stored, remove)
 	}
 
 	if err == nil && len(w.Edits) > 0 { // under the key that the removals have made

@@ -3,8 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -16,17 +14,14 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
-// syncFirstTime is how long a call waits for members if it can go on without them, and loses nothing by that.
-const syncFirstTime = 5 * time.Second
-
 // ErrRemoved accompanies [crdt.ErrRole] on a device that was removed from a private document.
 var ErrRemoved = stored.ErrRemoved
-
-var errRemovedBefore = fmt.Errorf("already removed: %w", crdt.ErrMember)
 
 // RemoveOptions are the terms of a removal. The zero value removes a person and keeps their work.
 type RemoveOptions struct {
@@ -91,9 +86,18 @@ func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 	return removal, nil
 }
 
-// prepareCut waits for no commits, since a cut voids all that this node lacks on purpose.
+// prepareCut is prepareDeparture for a removal with a cut.
 func (d *Doc) prepareCut(ctx context.Context, x departure) (shortfall, error) {
-	synced := d.syncBriefly(ctx)
+	p, ok := d.asPrivate()
+	if !ok { // the revocation is refused
+		return shortfall{}, nil
+	}
+	return p.prepareWithCut(ctx, x)
+}
+
+// prepareWithCut waits for no commits, since a cut voids all that this node lacks on purpose.
+func (d *privateDoc) prepareWithCut(ctx context.Context, x departure) (shortfall, error) {
+	synced := d.members.SyncBriefly(ctx)
 	leaving, err := stored.Query(ctx, &d.stored, func(s *stored.State) roster.List { return x.atStake(s.Core, d.replica.author) })
 	if len(leaving) > 0 {
 		salvaging, cancel := catchup.Within(ctx, salvageTime)
@@ -106,84 +110,20 @@ func (d *Doc) prepareCut(ctx context.Context, x departure) (shortfall, error) {
 // remove writes the revocation for Remove and for the unlinking of a device, which have prepared it. The result tells the
 // user the removal's effect, and which attachments are still missing here.
 func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
-	var result Removal
-	var after roster.List
-	id, err := d.changeMembers(ctx, func(m *amending) error {
-		x, err := roster.Target(m.core, who, o.Device)
-		if err != nil {
-			return err
-		}
-		before := roster.Of(m.core)
-		switch named := before.Named(x); {
-		case named.Has(d.replica.author):
-			return fmt.Errorf("remove %s from %s: that includes this device, and no member can resign; name one other device, or ask a higher role: %w", who, d.id, crdt.ErrRole)
-		case len(named) == 0 && len(o.Cut) == 0:
-			return fmt.Errorf("remove %s from %s: %w", who, d.id, errRemovedBefore)
-		}
-		x.Cut = o.Cut
-		err = roster.Revoke(m.core, m.amend, x, nil)
-		after = m.core.Devices()
-		result = removalEffect(before, after, x)
+	var e membership.Effect
+	_, err := membership.Change(ctx, &d.stored, func(m *membership.Amending) (err error) {
+		e, err = m.Revoke(who, o.Device, o.Cut)
 		return err
 	})
 	if err != nil {
 		return Removal{}, err
 	}
-	result.Commit, result.Missing = id, d.orphans(context.WithoutCancel(ctx), after)
+	result := Removal{Commit: e.Commit, Removed: e.Removed, Invited: e.Invited}
+	result.Missing = d.orphans(context.WithoutCancel(ctx), e.Staying)
 	if len(result.Missing) > 0 {
 		d.replica.log.Warn("attachments of a removed member are not on this node", "doc", d.id, "count", len(result.Missing))
 	}
 	return result, nil
-}
-
-// removalEffect describes the effect of a removal.
-func removalEffect(before, after roster.List, x crdt.Removal) Removal {
-	removed := before.Filter(func(m crdt.Device) bool { return !after.Has(m.Card.Device) })
-	invited := after.Filter(func(m crdt.Device) bool {
-		return m.Role < commit.Recovery && (removed.Has(m.By) || m.By == x.Device)
-	})
-	return Removal{Removed: removed, Invited: invited}
-}
-
-// syncBriefly syncs with the members that answer in time, and reports whether Sync has succeeded. The caller goes on
-// in any case.
-func (d *Doc) syncBriefly(ctx context.Context) bool {
-	if d.stored.Alive() != nil || !d.Private() || !d.replica.station.Online() {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
-	defer cancel()
-	err := d.Sync(ctx)
-	if err != nil {
-		d.replica.log.Debug("sync briefly", "doc", d.id, "err", err)
-	}
-	return err == nil
-}
-
-// Explain tells a keeper, a member without a key, a removed device and a stranger apart.
-func (d *privateDoc) Explain(ctx context.Context, err error) error {
-	if errors.Is(err, ErrRemoved) {
-		return err
-	}
-	me := d.replica.author
-	explained, unread := stored.Query(ctx, &d.stored, func(s *stored.State) error {
-		m, member := roster.Of(s.Core).Find(me)
-		switch {
-		case m.Keeper:
-			return fmt.Errorf("%w: this device is a keeper, which stores the document but has no key", err)
-		case member && errors.Is(err, crdt.ErrLocked):
-			return fmt.Errorf("%w: %d commits cannot be read yet; sync with a member who can write, and try again", err, s.Core.Locked())
-		case member:
-			return err
-		case roster.Everyone(s.Core).Has(me):
-			return d.stored.RemovedError(err)
-		}
-		return fmt.Errorf("%w: this device is not a member; send a manager its contact card: p2pnode card", err)
-	})
-	if unread != nil {
-		return err
-	}
-	return explained
 }
 
 // salvageTime is how long a removal fetches its target's attachments, since the target is never asked for them
@@ -191,7 +131,7 @@ func (d *privateDoc) Explain(ctx context.Context, err error) error {
 const salvageTime = 30 * time.Second
 
 // salvage fetches the attachments that a removal would orphan; for an index, those of all its documents too.
-func (d *Doc) salvage(ctx context.Context, leaving roster.List, cut ...commit.ID) {
+func (d *privateDoc) salvage(ctx context.Context, leaving roster.List, cut ...commit.ID) {
 	r := d.replica
 	members, _ := stored.Query(ctx, &d.stored, func(s *stored.State) roster.List { return roster.Of(s.Core) }) // the removal reports any error
 	if !r.station.Online() || len(members.Connected(r.o.Host)) == 0 {
@@ -200,7 +140,7 @@ func (d *Doc) salvage(ctx context.Context, leaving roster.List, cut ...commit.ID
 
 	staying := members.Filter(func(m crdt.Device) bool { return !leaving.Has(m.Card.Device) })
 	if d.fetchOrphans(ctx, staying, cut...) {
-		d.syncBriefly(ctx) // for the edits that were made meanwhile
+		d.members.SyncBriefly(ctx) // for the edits that were made meanwhile
 	}
 	if w := d.indexed(); w != nil {
 		_ = each(ctx, w.space.all(), tendsMax, func(doc *privateDoc) error { doc.fetchOrphans(ctx, staying); return nil }) // Missing lists the rest
@@ -217,7 +157,7 @@ func (d *Doc) fetchOrphans(ctx context.Context, staying roster.List, cut ...comm
 		fetches.Go(func() error {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
-			noRoot := time.AfterFunc(syncFirstTime, cancel)
+			noRoot := time.AfterFunc(membersync.BriefTime, cancel)
 			defer noRoot.Stop()
 			return r.o.Keep.Attachments.Fetch(ctx, b.Root, func(int64) error { noRoot.Stop(); return nil })
 		})

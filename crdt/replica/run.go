@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/compaction"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -67,7 +68,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	defer tidying.Wait()
 	tidying.Go(func() { r.housekeepingLoop(bound) })
 	if r.o.AutoCompact {
-		tidying.Go(func() { r.autoCompact(bound) })
+		tidying.Go(func() { compaction.Run(bound, r.o.compaction(), &r.station.Switch, compactable{&r.private}) })
 	}
 	if r.o.Host != nil {
 		r.run(bound)

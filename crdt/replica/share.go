@@ -2,13 +2,10 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 )
 
 // Invite grants author a role and returns a ticket that locates the document. Demoting the last
@@ -41,71 +38,10 @@ func (d *Doc) Share(ctx context.Context, role commit.Role) (Ticket, error) {
 func (r *Replica) Withdraw(ctx context.Context, t Ticket) error {
 	d, err := r.Lookup(t.Doc)
 	if err == nil {
-		err = d.withdraw(ctx, t.Secret)
+		err = membership.Withdraw(ctx, &d.stored, t.Secret)
 	}
 	if err != nil {
 		return fmt.Errorf("withdraw ticket: %w", err)
 	}
 	return nil
-}
-
-func (d *Doc) withdraw(ctx context.Context, secret *[32]byte) error {
-	turn, err := d.stored.TakeTurn(ctx) // excludes a redemption
-	if err != nil {
-		return err
-	}
-	defer turn.End()
-	if secret == nil {
-		return fmt.Errorf("%w: it only locates the document; remove the member instead", ErrRedeemed)
-	}
-	o, err := d.replica.store.Offer(ctx, d.id, *secret)
-	switch {
-	case errors.Is(err, store.ErrNoOffer):
-		return fmt.Errorf("%w of this device: only its issuer can withdraw it", ErrTicket)
-	case err != nil:
-		return err
-	case o.RedeemedBy != nil:
-		return fmt.Errorf("%w: device %s has used it; remove that member instead", ErrRedeemed, *o.RedeemedBy)
-	}
-	o.Expires = time.Unix(0, 0)
-	return d.replica.store.PutOffer(ctx, d.id, o)
-}
-
-func (d *Doc) putOffer(ctx context.Context, o store.Offer) error {
-	d.replica.set.ListLock.Lock() // held across I/O, so that nothing is written for a forgotten document
-	defer d.replica.set.ListLock.Unlock()
-	if d.stored.Forgotten() {
-		return fmt.Errorf("share %s: %w", d.id, ErrUnknown)
-	}
-	return d.replica.store.PutOffer(context.WithoutCancel(ctx), d.id, o)
-}
-
-// errHasRole means that a ticket would grant nothing new.
-var errHasRole = errors.New("the role is already granted")
-
-// claimOffer checks that a ticket is valid for an author, and calls grant while it holds the turn. grant writes the
-// offer together with its commit, or returns errHasRole; used means that the author has claimed the ticket before.
-func (d *Doc) claimOffer(ctx context.Context, author commit.Author, secret [32]byte, grant func(turn stored.Turn, o *store.Offer, used bool) error) error {
-	turn, err := d.stored.TakeTurn(ctx)
-	if err != nil {
-		return err
-	}
-	defer turn.End()
-	o, err := d.replica.store.Offer(ctx, d.id, secret)
-	if err != nil {
-		return err
-	}
-	used := o.RedeemedBy != nil
-	usedByOther := used && *o.RedeemedBy != author
-	if usedByOther || time.Now().After(o.Expires) {
-		return ErrRedeemed
-	}
-	o.RedeemedBy = &author
-	if err := grant(turn, &o, used); !errors.Is(err, errHasRole) {
-		return err
-	}
-	if used {
-		return nil
-	}
-	return d.replica.store.PutOffer(ctx, d.id, o)
 }

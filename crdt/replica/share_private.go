@@ -13,6 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
@@ -27,8 +29,6 @@ const (
 	refusedPerson
 	refusedCut
 )
-
-var errCancelled = fmt.Errorf("%w: the removal of a member has cancelled it", ErrRedeemed)
 
 // invite only changes the role of a member's device, since a new one needs its contact card.
 func (d *privateDoc) invite(ctx context.Context, device commit.Author, role commit.Role) (Ticket, error) {
@@ -49,7 +49,7 @@ func (d *privateDoc) share(ctx context.Context, role commit.Role) (Ticket, error
 
 // issue returns a ticket that can be redeemed for a time.
 func (d *privateDoc) issue(ctx context.Context, role commit.Role, life time.Duration) (Ticket, error) {
-	if err := checkRole(role); err != nil {
+	if err := membership.CheckRole(role); err != nil {
 		return Ticket{}, fmt.Errorf("share %s: %w", d.id, err)
 	}
 	if d.replica.o.Host == nil {
@@ -65,7 +65,7 @@ func (d *privateDoc) issue(ctx context.Context, role commit.Role, life time.Dura
 	var mine commit.Role
 	err := d.stored.Use(ctx, func(s *stored.State) error {
 		mine, o.Revocations = s.Core.Role(d.replica.author), roster.Revocations(s.Core)
-		return checkOwnMembers(s.Core)
+		return membership.CheckOwnMembers(s.Core)
 	})
 	if err != nil {
 		return Ticket{}, err
@@ -76,7 +76,7 @@ func (d *privateDoc) issue(ctx context.Context, role commit.Role, life time.Dura
 
 	t, err := d.privateTicket(ctx, commit.Author{}, &o.Secret)
 	if err == nil {
-		err = d.putOffer(ctx, o)
+		err = membership.PutOffer(ctx, &d.stored, o)
 	}
 	if err != nil {
 		return Ticket{}, err
@@ -142,9 +142,9 @@ func (d *privateDoc) redeemCard(ctx context.Context, st *stream.Stream, from pee
 	switch author, _ := roster.Device(from); {
 	case card == nil || card.Verify() != nil:
 	case author == card.Device:
-		err = d.claimCard(ctx, *card, secret)
+		err = membership.ClaimCard(ctx, &d.stored, *card, secret)
 	case secret == [32]byte{} && d.mesh.IsMember(from):
-		err = d.unite(ctx, author, *card)
+		err = membership.Unite(ctx, &d.stored, author, *card)
 	}
 
 	// Turn the outcome into an answer. Only an unexpected error gets none.
@@ -154,7 +154,7 @@ func (d *privateDoc) redeemCard(ctx context.Context, st *stream.Stream, from pee
 		answer = []byte{byte(wire.OK)}
 	case errors.Is(err, store.ErrNoOffer), errors.Is(err, ErrUnknown): // a stranger cannot tell whether the document is here
 		answer = []byte{byte(wire.Unknown)}
-	case errors.Is(err, errCancelled):
+	case errors.Is(err, membership.ErrCancelled):
 		answer[1] = refusedCancelled
 	case errors.Is(err, ErrCut):
 		answer[1] = refusedCut
@@ -169,40 +169,10 @@ func (d *privateDoc) redeemCard(ctx context.Context, st *stream.Stream, from pee
 	return err
 }
 
-// claimCard grants a card's device the role of a ticket, which is marked as used in the same write.
-func (d *privateDoc) claimCard(ctx context.Context, card commit.Card, secret [32]byte) error {
-	return d.claimOffer(ctx, card.Device, secret, func(turn stored.Turn, o *store.Offer, used bool) error {
-		_, err := d.changeMembersInTurn(ctx, turn, func(m *amending) error {
-			members := roster.Of(m.core)
-			old, known := members.Filter(roster.IsPersonal).Find(card.Device)
-			switch {
-			case old.Role >= o.Role:
-				return errHasRole
-			case used:
-				return ErrRedeemed
-			case roster.Revocations(m.core) != o.Revocations:
-				return errCancelled
-			case known:
-				card = old.Card // it stays with its person
-			default:
-				if err := checkPerson(members, card); err != nil {
-					return err
-				}
-			}
-			err := m.grant(commit.Grant{Card: card, Role: o.Role})
-			if err == nil {
-				m.Offer = o
-			}
-			return err
-		})
-		return err
-	})
-}
-
 // Vouch asks a connected manager to make the grants that unite a reader's devices. The request redeems the zero secret
 // with the other device's card, which earlier releases refuse.
 func (h handle) Vouch(ctx context.Context, members roster.List, grants []commit.Grant) bool {
-	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
+	ctx, cancel := context.WithTimeout(ctx, membersync.BriefTime)
 	defer cancel()
 	managers := members.Filter(func(m crdt.Device) bool { return m.Role >= commit.Manage })
 	for _, g := range grants {
@@ -218,20 +188,4 @@ func (h handle) Vouch(ctx context.Context, members roster.List, grants []commit.
 		}
 	}
 	return true
-}
-
-// unite gives a reader the person on its card, for which a device of that person has vouched. It changes no role. A
-// device gets each person only once; otherwise two readers could use up the document's limit on amendments.
-func (d *privateDoc) unite(ctx context.Context, voucher commit.Author, card commit.Card) error {
-	_, err := d.changeMembers(ctx, func(m *amending) error {
-		members := roster.Of(m.core).Filter(roster.IsPersonal)
-		switch old, _ := members.Find(card.Device); {
-		case old.Role != commit.Read || !members.Of(card.Person).Has(voucher):
-			return crdt.ErrRole
-		case roster.Everyone(m.core).Of(card.Person).Has(card.Device):
-			return nil
-		}
-		return m.amend(crdt.Amendment{Grants: []commit.Grant{{Card: card, Role: commit.Read}}})
-	})
-	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
@@ -55,7 +56,7 @@ func (d *publicDoc) share(ctx context.Context, role commit.Role) (Ticket, error)
 	if err != nil {
 		return Ticket{}, err
 	}
-	if err := d.putOffer(ctx, store.Offer{Secret: secret, Role: role, Expires: time.Now().Add(TicketLife)}); err != nil {
+	if err := membership.PutOffer(ctx, &d.stored, store.Offer{Secret: secret, Role: role, Expires: time.Now().Add(TicketLife)}); err != nil {
 		return Ticket{}, err
 	}
 	return t, nil
@@ -98,11 +99,11 @@ func (d *publicDoc) redeem(ctx context.Context, st *stream.Stream, from peer.ID,
 // the commit that grants the role. Its user may claim it again and succeeds while they have the
 // role, but it does not restore a role that was revoked.
 func (d *publicDoc) claim(ctx context.Context, author commit.Author, secret [32]byte) error {
-	err := d.claimOffer(ctx, author, secret, func(turn stored.Turn, o *store.Offer, used bool) error {
+	err := membership.ClaimOffer(ctx, &d.stored, author, secret, func(turn stored.Turn, o *store.Offer, used bool) error {
 		_, err := turn.CommitEdit(ctx, o, func(s *stored.State) error {
 			switch {
 			case s.Core.Role(author) >= o.Role:
-				return errHasRole
+				return membership.ErrHasRole
 			case used:
 				return ErrRedeemed
 			}
@@ -114,11 +115,6 @@ func (d *publicDoc) claim(ctx context.Context, author commit.Author, secret [32]
 		return ErrRedeemed
 	}
 	return err
-}
-
-// changeMembersInTurn refuses, since the roles of version 1 are edits, not amendments.
-func (d *publicDoc) changeMembersInTurn(context.Context, stored.Turn, func(*amending) error) (commit.ID, error) {
-	return commit.ID{}, fmt.Errorf("change members of %s: the document is not private: %w", d.id, crdt.ErrVersion)
 }
 
 // RemovedBy knows of no removal: a former member still syncs, and finds its role in the document.

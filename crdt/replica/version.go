@@ -6,7 +6,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
@@ -41,8 +40,8 @@ func (r *Replica) shelf(private bool) shelf {
 type version interface {
 	upkeep
 	joining
-	membership
-	compaction
+	inviting
+	compacting
 }
 
 // upkeep follows a document's life.
@@ -67,18 +66,16 @@ type joining interface {
 	restoreTickets(ctx context.Context, from *store.Store) error
 }
 
-// membership grants roles, and knows whether this device has lost its own.
-type membership interface {
+// inviting grants roles.
+type inviting interface {
 	// invite implements Doc.Invite.
 	invite(context.Context, commit.Author, commit.Role) (Ticket, error)
 	// share implements Doc.Share.
 	share(context.Context, commit.Role) (Ticket, error)
-	// changeMembersInTurn is Doc.changeMembers for a caller that holds the turn.
-	changeMembersInTurn(ctx context.Context, turn stored.Turn, f func(*amending) error) (commit.ID, error)
 }
 
-// compaction drops old history, and reconciles histories that start at different horizons.
-type compaction interface {
+// compacting drops old history.
+type compacting interface {
 	// compact advances the horizon and cuts the log. now skips any wait: see Doc.CompactNow.
 	compact(ctx context.Context, now bool) (Compaction, error)
 }

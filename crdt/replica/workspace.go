@@ -24,8 +24,7 @@ var (
 	// ErrHeld means that a document of a workspace takes no edits for now, since a removed member might read them.
 	// [Workspace.Pending] says what it needs.
 	ErrHeld = workspace.ErrHeld
-	// ErrInWorkspace means an attempt to change the members of one document of a workspace.
-	ErrInWorkspace = errors.New("the document has the members and keepers of its workspace; change them there")
+
 	// ErrHasDocs means an attempt to forget only the index of a workspace.
 	ErrHasDocs = errors.New("it is a workspace, whose documents would stay readable; forget it as a workspace")
 	// ErrNoWorkspace means that a document is not a workspace.
@@ -278,7 +277,7 @@ func (w *Workspace) Open(ctx context.Context, nameOrID string) (d *Doc, err erro
 
 // resolveAfterSync is resolve with the list of the members that can be reached.
 func (w *Workspace) resolveAfterSync(ctx context.Context, nameOrID string) (commit.ID, error) {
-	synced := w.index.syncBriefly(ctx)
+	synced := w.index.members.SyncBriefly(ctx)
 	l, err := w.listing(ctx)
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return commit.ID{}, err

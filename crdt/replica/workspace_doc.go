@@ -4,25 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
-	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
-
-// pullBrieflyTime is how long a call that is about to fail waits for the commits that would let it succeed.
-const pullBrieflyTime = 2 * time.Second
 
 var errNoIndex = fmt.Errorf("%w: this device lacks that workspace; join it, or copy the document: p2pnode doc fork --private", ErrHeld)
 
@@ -181,14 +171,6 @@ func reviewBy(s *stored.State, team *workspace.Team) *workspace.Review {
 	return inSpace(s).review
 }
 
-// checkOwnMembers refuses a change of members in a document that takes them from its workspace.
-func checkOwnMembers(core *crdt.Doc) error {
-	if kind, _ := workspace.Of(core); kind == workspace.Document {
-		return fmt.Errorf("change members of %s: %w", core.ID(), ErrInWorkspace)
-	}
-	return nil
-}
-
 // whenReleased runs an edit. If the document is held, it fetches or makes the amendments that it lacks, as far as that is
 // possible at once, and runs the edit again.
 func whenReleased[T any](ctx context.Context, d *Doc, edit func() (T, error)) (T, error) {
@@ -206,32 +188,14 @@ func whenReleased[T any](ctx context.Context, d *Doc, edit func() (T, error)) (T
 	if w == nil {
 		return v, err
 	}
-	w.index.pullBriefly(ctx)
-	p.pullBriefly(ctx)
+	w.index.members.PullBriefly(ctx)
+	p.members.PullBriefly(ctx)
 	w.tendNow(ctx, p)
 	return edit()
 }
 
-// pullBriefly pulls from the connected neighbours that answer in time. The caller goes on in any case.
-func (d *privateDoc) pullBriefly(ctx context.Context) {
-	if !d.replica.station.Online() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(meshsync.NoDial(ctx), pullBrieflyTime)
-	defer cancel()
-	var pulls sync.WaitGroup
-	connected := func(a commit.Author) bool { return redial.Connected(d.replica.o.Host, roster.Peer(a)) }
-	for _, a := range d.mesh.Circle().Neighbours(connected) {
-		p := roster.Peer(a)
-		pulls.Go(func() {
-			_ = retry.Do(ctx, pullBrieflyTime, station.IsBusy, func() error { _, err := d.carrier.Pull(ctx, p); return err })
-		})
-	}
-	pulls.Wait()
-}
-
-// tendFor amends the document ahead of the others, since a member of its workspace is asking for it.
-func (d *privateDoc) tendFor(ctx context.Context, client commit.Author) {
+// TendFor amends the document ahead of the others, since a member of its workspace is asking for it.
+func (d *privateDoc) TendFor(ctx context.Context, client commit.Author) {
 	w := d.Workspace()
 	if w == nil || !w.space.admits(client) {
 		return
@@ -271,4 +235,17 @@ func inSpace(s *stored.State) *spaceState {
 		s.Cache = new(spaceState)
 	}
 	return s.Cache.(*spaceState)
+}
+
+// announceRemoval tells the watchers of an index that this device was removed from it.
+func (d *privateDoc) announceRemoval() {
+	if w := d.indexed(); w != nil {
+		w.space.announce(d.id)
+	}
+}
+
+// HasRemoved reports whether a member has proven this device's removal from the document's workspace.
+func (d *privateDoc) HasRemoved() bool {
+	w := d.Workspace()
+	return w != nil && w.index.stored.CheckRemoved() != nil
 }

@@ -12,14 +12,12 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
-	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 // fetchesMax is how many documents of a workspace are fetched at once. It leaves a slot for one that the user opens.
@@ -33,7 +31,7 @@ var (
 // await returns a listed document, which it fetches unless it is here.
 func (w *Workspace) await(ctx context.Context, id commit.ID) (*Doc, error) {
 	r := w.index.replica
-	err := retry.Do(ctx, syncFirstTime, func(err error) bool { return err == errNoSupplier }, func() error {
+	err := retry.Do(ctx, membersync.BriefTime, func(err error) bool { return err == errNoSupplier }, func() error {
 		err := w.fetch(ctx, id)
 		if err == errNoSupplier {
 			r.mesh.DialSoon(w.index.mesh.Circle())
@@ -100,7 +98,7 @@ func (w *Workspace) fetch(ctx context.Context, id commit.ID) error {
 
 	err := errNoSupplier
 	for _, p := range w.suppliers() {
-		if r.checkOffer(ctx, p, id, nil) != nil {
+		if membersync.CheckOffer(ctx, &r.station, p, id, nil) != nil {
 			continue
 		}
 		err = w.fetchFrom(ctx, p, id, nil)
@@ -141,25 +139,4 @@ func (w *Workspace) checkFetched(ctx context.Context, d *privateDoc, from peer.I
 		}
 		return nil
 	})
-}
-
-// checkOffer asks a peer whether it would send a document. A fetch that fails costs more: it adds an empty document, and
-// erases that from the disk again.
-func (r *Replica) checkOffer(ctx context.Context, p peer.ID, id commit.ID, signer ed25519.PrivateKey) error {
-	req := wire.Request{Kind: wire.Survey, Topic: wire.Topic(id), Proof: wire.Proof(id, r.o.Host.ID(), p)}
-	if signer != nil {
-		req.Signer = wire.Sign(signer, req.Proof)
-	}
-	ask := func() error {
-		st, status, err := r.station.Exchange(meshsync.NoDial(ctx), p, wire.PrivateProtocol, req.AppendPrivate(nil))
-		if err != nil {
-			return err
-		}
-		st.Release()
-		if status != wire.OK {
-			return &StatusError{p, status}
-		}
-		return nil
-	}
-	return retry.Do(ctx, syncFirstTime, station.IsBusy, func() error { return r.station.WithSlot(ctx, ask) })
 }

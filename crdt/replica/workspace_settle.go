@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
@@ -159,7 +160,7 @@ func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRe
 			return err
 		}
 		removal, err = w.index.Remove(ctx, who, RemoveOptions{Device: o.Device})
-		if err != nil && !errors.Is(err, errRemovedBefore) {
+		if err != nil && !errors.Is(err, membership.ErrRemovedBefore) {
 			return err
 		}
 		if err := w.tendAll(ctx, SettleOptions{Key: o.Key}); err != nil {
@@ -224,7 +225,7 @@ func (w *Workspace) inspect(ctx context.Context, d *privateDoc, by workspace.Act
 		if need == "" && !amends {
 			d.place.settled.Store(team)
 		}
-		d.supplySoon(s) // the team's change may have ended a hold
+		d.supplier.SupplySoon(s) // the team's change may have ended a hold
 		return nil
 	})
 	return need, amends, err
@@ -244,16 +245,16 @@ func (w *Workspace) tend(ctx context.Context, d *privateDoc, o SettleOptions) er
 	}
 	by := w.actor(ctx, l)
 	by.Force = o.Force
-	follow := func(m *amending) error {
+	follow := func(m *membership.Amending) error {
 		if team != w.space.team.Load() { // the next pass has the new one
 			return nil
 		}
-		return team.Follow(m.core, by, m.emit)
+		return team.Follow(m.Core, by, m.Emit)
 	}
 
 	_, amends, err := w.inspect(ctx, d, by)
 	if amends {
-		_, err = d.changeMembers(ctx, follow)
+		_, err = membership.Change(ctx, &d.stored, follow)
 	}
 	if errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrLocked) { // Pending lists it
 		err = nil
@@ -266,7 +267,7 @@ func (w *Workspace) tend(ctx context.Context, d *privateDoc, o SettleOptions) er
 	if _, amends, err := w.inspect(ctx, d, by); !amends {
 		return err
 	}
-	return d.commitAs(ctx, *o.Key, func(m *amending) error { return cmp.Or(follow(m), m.Supply()) })
+	return d.commitAs(ctx, *o.Key, func(m *membership.Amending) error { return cmp.Or(follow(m), m.Supply()) })
 }
 
 // tendNow is tend for a caller that goes on in any case.

@@ -141,3 +141,20 @@ func (d *Doc) repairLog(ctx context.Context, t store.Tip) error {
 	}
 	return d.set.Store.Reindex(ctx, d.id, t)
 }
+
+// ErrSweeping means that a compaction or Forget has taken effect, but has not finished deleting the old data.
+var ErrSweeping = errors.New("the change took effect, and the old data is still being deleted")
+
+// AwaitSweep runs Sweep in the background, so that it outlasts ctx, and waits for it.
+func (d *Doc) AwaitSweep(ctx context.Context) error {
+	swept := make(chan error, 1)
+	if !d.Spawn(func() { swept <- d.Sweep() }) {
+		return store.ErrClosed
+	}
+	select {
+	case err := <-swept:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("%w: %w", ErrSweeping, ctx.Err())
+	}
+}

@@ -1,4 +1,4 @@
-package replica
+package compaction
 
 import (
 	"cmp"
@@ -6,20 +6,46 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 const (
-	// horizonWaitDefault leaves time to notice a stolen device, or to bring an old backup online.
-	horizonWaitDefault = 30 * 24 * time.Hour
+
 	// baseRetryTime is how long a keeper waits before it asks the members for a base again.
 	baseRetryTime = time.Hour
 )
+
+// Options are the same for all documents of a replica.
+type Options struct {
+	Wait time.Duration // for which the history stays after a horizon has taken effect
+	Auto bool          // Run is to name horizons
+}
+
+// Doc is the compaction of one private document. It is safe for concurrent use.
+type Doc struct {
+	o        Options
+	id       commit.ID
+	stored   *stored.Doc
+	set      *stored.Set
+	members  *membersync.Doc
+	isKeeper func() bool
+
+	wantsHorizon atomic.Bool // the last result of needsHorizon, which can be read without keeping the document loaded
+	horizon      horizonWatch
+}
+
+// New returns the compaction of a document. isKeeper reports whether this device stores it as its keeper.
+func New(o Options, d *membersync.Doc, isKeeper func() bool) *Doc {
+	doc := d.Stored()
+	return &Doc{o: o, id: doc.ID(), stored: doc, set: doc.Set(), members: d, isKeeper: isKeeper}
+}
 
 // horizonWatch is a private document's progress towards compaction. The document's mu guards it.
 type horizonWatch struct {
@@ -31,17 +57,17 @@ type horizonWatch struct {
 }
 
 // isDue reports whether the wait for a horizon has ended.
-func (r *Replica) isDue(h store.Horizon) bool {
-	return h.At != (commit.ID{}) && time.Since(h.Seen) >= r.o.HorizonWait
+func (d *Doc) isDue(h store.Horizon) bool {
+	return h.At != (commit.ID{}) && time.Since(h.Seen) >= d.o.Wait
 }
 
-// compact votes, drops the history that is due, and names the next horizon.
-func (d *privateDoc) compact(ctx context.Context, now bool) (Compaction, error) {
+// Compact votes, drops the history that is due, and names the next horizon.
+func (d *Doc) Compact(ctx context.Context, now bool) (Result, error) {
 	return d.compactAfter(ctx, voteAndName, now)
 }
 
 // compactAfter writes op, and drops the history that is due.
-func (d *privateDoc) compactAfter(ctx context.Context, op stored.Operation, now bool) (c Compaction, err error) {
+func (d *Doc) compactAfter(ctx context.Context, op stored.Operation, now bool) (c Result, err error) {
 	next, err := d.writeAndPickHorizon(ctx, op, now)
 	if err != nil {
 		return c, err
@@ -51,7 +77,7 @@ func (d *privateDoc) compactAfter(ctx context.Context, op stored.Operation, now 
 	// cannot compute the base and gets it from a member.
 	keyless := false
 	forced := now && next.At != (commit.ID{})
-	if forced || d.replica.isDue(next) {
+	if forced || d.isDue(next) {
 		c.Forgotten, err = d.dropHistory(ctx, func(core *crdt.Doc) (crdt.Base, error) { return core.BaseAt(next.At) })
 		keyless = errors.Is(err, crdt.ErrLocked)
 		if keyless {
@@ -67,7 +93,7 @@ func (d *privateDoc) compactAfter(ctx context.Context, op stored.Operation, now 
 
 	// Report the resulting state, even if ctx has ended meanwhile.
 	if next.At != (commit.ID{}) {
-		c.Due = next.Seen.Add(d.replica.o.HorizonWait)
+		c.Due = next.Seen.Add(d.o.Wait)
 	}
 	err = d.stored.Use(context.WithoutCancel(ctx), func(s *stored.State) (err error) {
 		if origin, err := s.Core.Origin(); err == nil {
@@ -83,16 +109,16 @@ func (d *privateDoc) compactAfter(ctx context.Context, op stored.Operation, now 
 }
 
 // explainWait returns why Compact has dropped nothing.
-func (d *privateDoc) explainWait(core *crdt.Doc, c Compaction, keyless bool) (string, error) {
+func (d *Doc) explainWait(core *crdt.Doc, c Result, keyless bool) (string, error) {
 	switch {
 	case core.Len() == 0:
-		return "", ErrEmpty
+		return "", store.ErrEmpty
 	case keyless:
 		return "this node cannot read the document, and no connected member has compacted it: compact it on a member first", nil
 	case !c.Due.IsZero():
 		return fmt.Sprintf("the horizon is in effect, and its history stays until %s in case of a recovery or an old backup: compact again then",
 			c.Due.UTC().Format(time.RFC3339)), nil
-	case core.Locked() > 0 && core.Role(d.replica.author) >= commit.Write:
+	case core.Locked() > 0 && core.Role(d.set.Author) >= commit.Write:
 		return "some commits are waiting for a key: sync with another writer, and compact again", nil
 	case len(c.Awaited) > 0:
 		return fmt.Sprintf("the horizon awaits the votes of %d of the writers: each must sync the document, or be removed", len(c.Awaited)), nil
@@ -131,7 +157,7 @@ func voteAndName(c *stored.Change) error {
 
 // writeAndPickHorizon writes op, and returns the horizon to compact at next, or zero. Unless newest is set, it picks
 // the one that has waited longest, so that frequent horizons do not put compaction off for ever.
-func (d *privateDoc) writeAndPickHorizon(ctx context.Context, op stored.Operation, newest bool) (next store.Horizon, err error) {
+func (d *Doc) writeAndPickHorizon(ctx context.Context, op stored.Operation, newest bool) (next store.Horizon, err error) {
 	turn, err := d.stored.TakeTurn(ctx)
 	if err != nil {
 		return next, err
@@ -141,7 +167,7 @@ func (d *privateDoc) writeAndPickHorizon(ctx context.Context, op stored.Operatio
 		return next, err
 	}
 	ctx = context.WithoutCancel(ctx)
-	saved, err := d.replica.store.Horizon(ctx, d.id)
+	saved, err := d.set.Store.Horizon(ctx, d.id)
 	if err != nil {
 		return next, err
 	}
@@ -159,7 +185,7 @@ func (d *privateDoc) writeAndPickHorizon(ctx context.Context, op stored.Operatio
 	}
 
 	// The zero horizon is stored too, or automatic compaction would keep loading the document.
-	return next, d.replica.store.PutHorizon(ctx, d.id, next)
+	return next, d.set.Store.PutHorizon(ctx, d.id, next)
 }
 
 // hasHistory reports whether a horizon is in effect, and has commits before it.
@@ -168,7 +194,7 @@ func hasHistory(core *crdt.Doc, at commit.ID) bool {
 }
 
 // dropHistory compacts at a base, and returns the number of commits dropped.
-func (d *privateDoc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base, error)) (forgotten int, err error) {
+func (d *Doc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (crdt.Base, error)) (forgotten int, err error) {
 	var refused error
 	err = d.stored.Write(ctx, func(c *stored.Change) error {
 		core := c.State.Core
@@ -204,16 +230,16 @@ func (d *privateDoc) dropHistory(ctx context.Context, baseOf func(*crdt.Doc) (cr
 }
 
 // dropWithMembersBase compacts without a key. The digest that the writers have voted for proves the base.
-func (d *privateDoc) dropWithMembersBase(ctx context.Context) (forgotten int, err error) {
-	circle, err := d.mesh.ReadCircle(ctx)
-	if err != nil || circle.Len() == 0 || !d.replica.station.Online() {
+func (d *Doc) dropWithMembersBase(ctx context.Context) (forgotten int, err error) {
+	circle, err := d.members.Mesh().ReadCircle(ctx)
+	if err != nil || circle.Len() == 0 || !d.members.Station().Online() {
 		return 0, err
 	}
-	for _, p := range d.mesh.Reachable(ctx, circle) {
+	for _, p := range d.members.Mesh().Reachable(ctx, circle) {
 		var base *crdt.Base
-		err := d.replica.station.WithSlot(ctx, func() (err error) { base, err = d.carrier.FetchBase(ctx, p); return err })
+		err := d.members.Station().WithSlot(ctx, func() (err error) { base, err = d.members.Carrier().FetchBase(ctx, p); return err })
 		if err != nil {
-			d.replica.log.Info("fetch base of document", "doc", d.id, "peer", p, "err", err)
+			d.set.Log.Info("fetch base of document", "doc", d.id, "peer", p, "err", err)
 		}
 		if base == nil {
 			continue
@@ -225,23 +251,23 @@ func (d *privateDoc) dropWithMembersBase(ctx context.Context) (forgotten int, er
 	return 0, ctx.Err()
 }
 
-// maintainHorizonSoon schedules maintainHorizon if this node owes a vote, a horizon has newly taken effect, or a
+// MaintainHorizonSoon schedules maintainHorizon if this node owes a vote, a horizon has newly taken effect, or a
 // keeper's compaction is due. It also tells automatic compaction of a long history. mu is held.
-func (d *privateDoc) maintainHorizonSoon(s *stored.State) {
+func (d *Doc) MaintainHorizonSoon(s *stored.State) {
 	w, core := &d.horizon, s.Core
 	w.firstEnd = cmp.Or(w.firstEnd, s.Tip.End)
-	d.wantsHorizon.Store(d.replica.o.AutoCompact && d.needsHorizon(s))
+	d.wantsHorizon.Store(d.o.Auto && d.needsHorizon(s))
 
 	at, _ := core.Horizon()
 	_, awaited, _ := core.Pending()
 	waits := hasHistory(core, w.next.At)
 	unseen := !waits && hasHistory(core, at)
-	due := waits && d.replica.isDue(w.next) && time.Since(w.asked) >= baseRetryTime && d.IsKeeper()
-	hasWork := unseen || due || slices.Contains(awaited, d.replica.author)
+	due := waits && d.isDue(w.next) && time.Since(w.asked) >= baseRetryTime && d.isKeeper()
+	hasWork := unseen || due || slices.Contains(awaited, d.set.Author)
 	if !hasWork || w.scheduledAt == s.Tip.End {
 		return
 	}
-	if !d.replica.station.Background(func(ctx context.Context) { d.maintainHorizon(ctx, due || unseen) }) {
+	if !d.members.Station().Background(func(ctx context.Context) { d.maintainHorizon(ctx, due || unseen) }) {
 		return
 	}
 	w.scheduledAt = s.Tip.End
@@ -252,12 +278,15 @@ func (d *privateDoc) maintainHorizonSoon(s *stored.State) {
 
 // maintainHorizon votes for the pending horizon, and starts the wait of one that has taken effect. A keeper also
 // compacts, as it has no user to ask for that.
-func (d *privateDoc) maintainHorizon(ctx context.Context, mayCompact bool) {
+func (d *Doc) maintainHorizon(ctx context.Context, mayCompact bool) {
 	next, err := d.writeAndPickHorizon(ctx, vote, false)
-	if err == nil && mayCompact && d.replica.isDue(next) && d.IsKeeper() {
-		_, err = d.Compact(ctx)
+	if err == nil && mayCompact && d.isDue(next) && d.isKeeper() {
+		_, err = d.Compact(ctx, false)
+		if err == nil {
+			err = d.stored.AwaitSweep(ctx)
+		}
 	}
 	if err != nil && ctx.Err() == nil && !d.stored.Forgotten() {
-		d.replica.log.Info("advance horizon of document", "doc", d.id, "err", err)
+		d.set.Log.Info("advance horizon of document", "doc", d.id, "err", err)
 	}
 }

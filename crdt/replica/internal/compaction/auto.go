@@ -1,4 +1,4 @@
-package replica
+package compaction
 
 import (
 	"context"
@@ -7,11 +7,12 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
-// Options.AutoCompact takes the two steps that otherwise need a call of Compact: it names a horizon for a document that is
+// Run takes the two steps that otherwise need a call of Compact: it names a horizon for a document that is
 // in memory anyway, and drops a history whose wait has ended. An idle document costs one small read in each duePeriod.
 const (
 	// A history is long from this many commits, or this many bytes. A shorter one is worth less than its authors and
@@ -23,14 +24,21 @@ const (
 	namePeriod = 10 * time.Second
 	// duePeriod lies between two looks at the stored horizons.
 	duePeriod = time.Hour
-	// attemptsMax limits each step per document and Options.HorizonWait. An attempt may replay the history, and any
+	// attemptsMax limits each step per document and Options.Wait. An attempt may replay the history, and any
 	// writer can cancel a horizon.
 	attemptsMax = 30
 )
 
+// Docs lists the documents that Run may compact.
+type Docs interface {
+	Listed() []*Doc
+	Loaded() []*Doc // those that are in memory
+}
+
 // A compactor compacts a replica's private documents, one at a time.
 type compactor struct {
-	replica        *Replica
+	o              Options
+	docs           Docs
 	namings, drops attempts
 	looked         time.Time // at the stored horizons
 }
@@ -38,14 +46,14 @@ type compactor struct {
 // attempts holds the time until which a step is not repeated for a document.
 type attempts map[commit.ID]time.Time
 
-// autoCompact compacts documents until ctx ends. It rests while the replica is offline, where it could not hear of a
+// Run compacts documents until ctx ends. It rests while the replica is offline, where it could not hear of a
 // commit that cancels a horizon.
-func (r *Replica) autoCompact(ctx context.Context) {
-	c := compactor{replica: r, namings: make(attempts), drops: make(attempts)}
-	r.station.Switch.WhileOnline(ctx, func(ctx context.Context) {
+func Run(ctx context.Context, o Options, online *netswitch.Switch, docs Docs) {
+	c := compactor{o: o, docs: docs, namings: make(attempts), drops: make(attempts)}
+	online.WhileOnline(ctx, func(ctx context.Context) {
 		for backoff.Sleep(ctx, namePeriod/2+rand.N(namePeriod)) {
 			c.dropDue(ctx)
-			for _, d := range r.private.loaded() {
+			for _, d := range docs.Loaded() {
 				c.nameIfLong(ctx, d)
 			}
 		}
@@ -54,16 +62,15 @@ func (r *Replica) autoCompact(ctx context.Context) {
 
 // dropDue drops the histories whose wait has ended.
 func (c *compactor) dropDue(ctx context.Context) {
-	r := c.replica
-	if time.Since(c.looked).Abs() < min(duePeriod, r.o.HorizonWait) {
+	if time.Since(c.looked).Abs() < min(duePeriod, c.o.Wait) {
 		return
 	}
-	for _, d := range r.private.only(r.Docs()) {
-		next, err := r.store.Horizon(ctx, d.id)
+	for _, d := range c.docs.Listed() {
+		next, err := d.set.Store.Horizon(ctx, d.id)
 		if ctx.Err() != nil {
 			return
 		}
-		if err != nil || !r.isDue(next) { // an unreadable record is tried again in the next period
+		if err != nil || !d.isDue(next) { // an unreadable record is tried again in the next period
 			continue
 		}
 		c.attempt(ctx, c.drops, d, func() error {
@@ -81,15 +88,15 @@ func (c *compactor) dropDue(ctx context.Context) {
 }
 
 // nameIfLong names a horizon for a document that needs one.
-func (c *compactor) nameIfLong(ctx context.Context, d *privateDoc) {
-	if !d.wantsHorizon.Load() || d.isIndex() {
+func (c *compactor) nameIfLong(ctx context.Context, d *Doc) {
+	if !d.wantsHorizon.Load() {
 		return
 	}
 	c.attempt(ctx, c.namings, d, func() error { return d.nameHorizon(ctx) })
 }
 
 // attempt takes a step for a document, unless that was tried recently.
-func (c *compactor) attempt(ctx context.Context, recent attempts, d *privateDoc, step func() error) {
+func (c *compactor) attempt(ctx context.Context, recent attempts, d *Doc, step func() error) {
 	if ctx.Err() != nil || time.Now().Before(recent[d.id]) {
 		return
 	}
@@ -97,9 +104,9 @@ func (c *compactor) attempt(ctx context.Context, recent attempts, d *privateDoc,
 	if ctx.Err() != nil || d.stored.Forgotten() {
 		return
 	}
-	recent[d.id] = wallClock().Add(c.replica.o.HorizonWait / attemptsMax)
+	recent[d.id] = wallClock().Add(c.o.Wait / attemptsMax)
 	if err != nil {
-		c.replica.log.Info("compact document automatically", "doc", d.id, "err", err)
+		d.set.Log.Info("compact document automatically", "doc", d.id, "err", err)
 	}
 }
 
@@ -115,10 +122,10 @@ func (a attempts) prune() {
 func wallClock() time.Time { return time.Now().Round(0) }
 
 // needsHorizon reports whether the history is long, no horizon is under way, and this device may name one. mu is held.
-func (d *privateDoc) needsHorizon(s *stored.State) bool {
+func (d *Doc) needsHorizon(s *stored.State) bool {
 	core := s.Core
 	isLong := core.Recent() >= longCount || (core.Recent() >= horizonMin && s.Tip.Size >= longSize)
-	if !isLong || core.Locked() > 0 || !rules.Manages(core.Role(d.replica.author)) {
+	if !isLong || core.Locked() > 0 || !rules.Manages(core.Role(d.set.Author)) {
 		return false
 	}
 	at, _ := core.Horizon()
@@ -130,10 +137,10 @@ func (d *privateDoc) needsHorizon(s *stored.State) bool {
 //
 // A document that has not changed since the start may be an old backup. A commit on it would fork this device's history,
 // and might need what the others have dropped, so it must sync first.
-func (d *privateDoc) nameHorizon(ctx context.Context) error {
-	unchanged, err := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return s.Tip.End == d.horizon.firstEnd })
+func (d *Doc) nameHorizon(ctx context.Context) error {
+	unchanged, err := stored.Query(ctx, d.stored, func(s *stored.State) bool { return s.Tip.End == d.horizon.firstEnd })
 	if err == nil && unchanged {
-		err = d.Sync(ctx)
+		err = d.members.Sync(ctx)
 	}
 	if err == nil {
 		err = d.stored.CheckRemoved()

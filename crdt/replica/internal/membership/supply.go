@@ -1,12 +1,16 @@
-package replica
+package membership
 
 import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
@@ -18,8 +22,21 @@ const (
 	supplyPauseMax = 30 * time.Second
 )
 
-// supplySoon schedules supplyKeys if a reader lacks a key that this node has. mu is held.
-func (d *privateDoc) supplySoon(s *stored.State) {
+// Supplier wraps the keys that this device owes the readers of one document. It is safe for concurrent use.
+type Supplier struct {
+	stored    *stored.Doc
+	station   *station.Station
+	mesh      *meshsync.Doc
+	supplying atomic.Bool // supplyKeys is scheduled
+}
+
+// NewSupplier returns the supplier of a document.
+func NewSupplier(d *membersync.Doc) *Supplier {
+	return &Supplier{stored: d.Stored(), station: d.Station(), mesh: d.Mesh()}
+}
+
+// SupplySoon schedules supplyKeys if a reader lacks a key that this node has. mu is held.
+func (d *Supplier) SupplySoon(s *stored.State) {
 	if !s.Core.Owes() {
 		d.mesh.SetOwing(false)
 		return
@@ -35,14 +52,14 @@ func (d *privateDoc) supplySoon(s *stored.State) {
 		}
 	}
 	pause := rand.N(min(time.Duration(writers)*supplyPause, supplyPauseMax))
-	started := d.replica.station.Background(func(ctx context.Context) {
+	started := d.station.Background(func(ctx context.Context) {
 		due := backoff.Sleep(ctx, pause)
 		d.supplying.Store(false)
 		if !due {
 			return
 		}
 		if err := d.supplyKeys(ctx); err != nil && ctx.Err() == nil && !d.stored.Forgotten() {
-			d.replica.log.Info("send keys of document", "doc", d.id, "err", err)
+			d.stored.Set().Log.Info("send keys of document", "doc", d.stored.ID(), "err", err)
 		}
 	})
 	if !started {
@@ -51,8 +68,8 @@ func (d *privateDoc) supplySoon(s *stored.State) {
 }
 
 // supplyKeys wraps keys for the readers that lack them, as a concurrent invitation or removal may leave them.
-func (d *privateDoc) supplyKeys(ctx context.Context) error {
-	if owes, err := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return s.Core.Owes() }); err != nil || !owes {
+func (d *Supplier) supplyKeys(ctx context.Context) error {
+	if owes, err := stored.Query(ctx, d.stored, func(s *stored.State) bool { return s.Core.Owes() }); err != nil || !owes {
 		return err
 	}
 	return d.stored.Write(ctx, func(c *stored.Change) error { return cmp.Or(c.MergeHeads(), c.Supply()) })

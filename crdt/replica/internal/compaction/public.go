@@ -1,4 +1,4 @@
-package replica
+package compaction
 
 import (
 	"context"
@@ -8,25 +8,26 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // In version 1 only a founder names a horizon, and each writer agrees by its next commit. The horizon then excludes every
 // commit that does not follow it, so the history before it is never needed again.
 
-// compact never waits, so CompactNow does the same.
-func (d *publicDoc) compact(ctx context.Context, _ bool) (c Compaction, err error) {
+// Public compacts a document of version 1, which never waits.
+func Public(ctx context.Context, d *stored.Doc) (c Result, err error) {
 	var forgotten int
-	err = d.stored.Write(ctx, func(c *stored.Change) (err error) { forgotten, err = cutAtHorizon(c); return err })
+	err = d.Write(ctx, func(c *stored.Change) (err error) { forgotten, err = cutAtHorizon(c); return err })
 	if err == nil {
-		err = d.stored.Use(context.WithoutCancel(ctx), func(s *stored.State) (err error) {
-			c = Compaction{Forgotten: forgotten}
+		err = d.Use(context.WithoutCancel(ctx), func(s *stored.State) (err error) {
+			c = Result{Forgotten: forgotten}
 			if origin, err := s.Core.Origin(); err == nil {
 				c.Horizon = origin.At
 			}
 			c.Pending, c.Awaited, _ = s.Core.Pending()
 			if forgotten == 0 {
-				c.Reason, err = d.explainCompaction(s.Core)
+				c.Reason, err = explainCompaction(d, s.Core)
 			}
 			return err
 		})
@@ -35,19 +36,19 @@ func (d *publicDoc) compact(ctx context.Context, _ bool) (c Compaction, err erro
 }
 
 // explainCompaction returns why Compact has forgotten nothing.
-func (d *publicDoc) explainCompaction(core *crdt.Doc) (reason string, err error) {
+func explainCompaction(d *stored.Doc, core *crdt.Doc) (reason string, err error) {
 	_, awaited, pending := core.Pending()
-	founders, me := core.Founders(), d.replica.author
+	founders, me := core.Founders(), d.Set().Author
 	switch {
 	case core.Len() == 0:
-		return "", ErrEmpty
+		return "", store.ErrEmpty
 	case len(awaited) > 0:
 		return fmt.Sprintf("the horizon awaits %d of the writers: each must edit or compact the document, or lose the role", len(awaited)), nil
 	case pending:
 		return "every writer has seen the horizon, and one of them must now edit or compact the document once more", nil
 	case len(founders) == 0:
 		return "", fmt.Errorf("%w: only a manager since the first commit can name a horizon, and none is left; "+
-			"Doc.Fork makes a copy without the history: %s", crdt.ErrRole, d.stored.ForkCommand(nil))
+			"Doc.Fork makes a copy without the history: %s", crdt.ErrRole, d.ForkCommand(nil))
 	case core.Recent() < horizonMin:
 		return fmt.Sprintf("the history is too short: a horizon needs %d new commits, and there are %d", horizonMin, core.Recent()), nil
 	case slices.Contains(founders, me):
@@ -55,7 +56,7 @@ func (d *publicDoc) explainCompaction(core *crdt.Doc) (reason string, err error)
 	}
 	reason = fmt.Sprintf("only a manager since the first commit can name a horizon: %s must compact the document first", founders[0])
 	if core.Role(me) == commit.Manage {
-		return "", fmt.Errorf("%w: %s; or Doc.Fork makes a copy without the history: %s", crdt.ErrRole, reason, d.stored.ForkCommand(nil))
+		return "", fmt.Errorf("%w: %s; or Doc.Fork makes a copy without the history: %s", crdt.ErrRole, reason, d.ForkCommand(nil))
 	}
 	return reason, nil
 }
