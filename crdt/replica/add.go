@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -14,6 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // purgeTimeout is how long adding a document waits for the purge of a forgotten copy with the same ID.
@@ -107,7 +108,7 @@ func (r *Replica) findOrCheckVacancy(id commit.ID, name string, on shelf) (*Doc,
 	if d := r.docs[id]; d != nil {
 		return d, nil
 	}
-	if err := checkName(name); err != nil {
+	if err := stored.CheckName(name); err != nil {
 		return nil, err
 	}
 	if other := r.names[name]; other != nil {
@@ -117,22 +118,6 @@ func (r *Replica) findOrCheckVacancy(id commit.ID, name string, on shelf) (*Doc,
 		return nil, fmt.Errorf("%w: %w", errPurging, ErrName)
 	}
 	return nil, on.checkRoom()
-}
-
-// checkName returns an ErrName that says why no document can have this name, or nil.
-func checkName(name string) error {
-	_, notID := ParseID(name)
-	switch {
-	case len(name) > NameSizeMax:
-		return fmt.Errorf("it is longer than %d bytes: %w", NameSizeMax, ErrName)
-	case strings.ContainsAny(name, "/\n\x00"):
-		return fmt.Errorf("it contains a slash, a newline or a NUL byte: %w", ErrName)
-	case notID == nil:
-		return fmt.Errorf("it looks like a document's ID: %w", ErrName)
-	case HoldsTicket(name):
-		return fmt.Errorf("it contains a ticket: %w", ErrName)
-	}
-	return nil
 }
 
 // freeName returns a name that no other document has: this one, this one with a part of the ID, or none.
@@ -167,7 +152,7 @@ func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill fu
 	case err == nil:
 		return p, nil
 	case !created:
-	case errors.Is(err, errStaleBase), errors.Is(err, errForeign), errors.Is(err, ErrInWorkspace), errors.Is(err, crdt.ErrVersion):
+	case errors.Is(err, spaces.ErrStaleBase), errors.Is(err, spaces.ErrForeign), errors.Is(err, ErrInWorkspace), errors.Is(err, crdt.ErrVersion):
 		err = errors.Join(err, r.forget(ctx, d))
 	default:
 		r.forgetIfEmpty(ctx, d)

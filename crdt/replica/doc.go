@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 )
@@ -17,6 +18,7 @@ type Doc struct {
 	syncer  syncer.Syncer
 
 	carrier *carrier.Doc
+	place   *spaces.Doc // nil in version 1
 }
 
 // newDoc returns a document that the replica does not list yet.

@@ -35,9 +35,11 @@ func (d *Doc) Break() {
 }
 
 // Forge edits any part of the index.
-func (w *Workspace) Forge(ctx context.Context, f func(*crdt.Tx)) error { return w.editIndex(ctx, f) }
+func (w *Workspace) Forge(ctx context.Context, f func(*crdt.Tx)) error {
+	return w.inner.EditIndex(ctx, f)
+}
 
 // ForgetIndex forgets the index alone.
 func (w *Workspace) ForgetIndex(ctx context.Context) error {
-	return w.index.replica.forget(ctx, w.index.Doc)
+	return w.index.replica.forget(ctx, w.index)
 }

@@ -22,7 +22,7 @@ import (
 // The error is [ErrHasDocs] for the index of a workspace whose documents are here: use [Workspace.Forget].
 func (r *Replica) Forget(ctx context.Context, nameOrID string) error {
 	d, err := r.findLocal(ctx, nameOrID)
-	if err == nil && d.hasDocs(ctx) {
+	if err == nil && d.place.HasDocs(ctx) {
 		err = ErrHasDocs
 	}
 	if err == nil {
@@ -37,16 +37,9 @@ func (r *Replica) Forget(ctx context.Context, nameOrID string) error {
 // findLocal takes the names that Open takes, but fetches nothing.
 func (r *Replica) findLocal(ctx context.Context, nameOrID string) (*Doc, error) {
 	if w, name := r.workspaceFor(ctx, nameOrID); w != nil {
-		l, err := w.listing(ctx)
+		id, err := w.ResolveHere(ctx, name)
 		if err != nil {
 			return nil, err
-		}
-		id, err := w.resolve(l, name)
-		if err != nil {
-			return nil, err
-		}
-		if w.local(ctx, id) == nil { // a forged entry must not lead to another document
-			return nil, ErrUnknown
 		}
 		nameOrID = id.String()
 	}
@@ -56,17 +49,6 @@ func (r *Replica) findLocal(ctx context.Context, nameOrID string) (*Doc, error) 
 		err = ErrUnknown
 	}
 	return d, err
-}
-
-// hasDocs reports whether the document is the index of a workspace with documents on this device. A damaged index has
-// none, so that it can be forgotten and joined again.
-func (d *Doc) hasDocs(ctx context.Context) bool {
-	w := d.indexed()
-	if w == nil {
-		return false
-	}
-	l, err := w.listing(ctx)
-	return err == nil && len(w.present(ctx, l)) > 0
 }
 
 func (r *Replica) forget(ctx context.Context, d *Doc) error {

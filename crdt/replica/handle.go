@@ -75,7 +75,7 @@ func (h handle) RecoveryKey(ctx context.Context) (key commit.Author, ok bool) {
 	return key, false
 }
 
-func (h handle) InWorkspace(ctx context.Context) bool { return h.findWorkspace(ctx) != nil }
+func (h handle) InWorkspace(ctx context.Context) bool { return h.place.FindWorkspace(ctx) != nil }
 
 // Stored reports whether all the commits are stored durably.
 func (h handle) Stored(ctx context.Context, ids []commit.ID) (bool, error) {

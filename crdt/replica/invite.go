@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/departure"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
@@ -30,7 +31,7 @@ func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role
 		return Ticket{}, err
 	}
 	ticket, err := d.inviteWith(ctx, card.Device, func(m *membership.Amending) error { return m.Invite(card, role) })
-	return ticket, cmp.Or(err, unfetchedError(short.unfetched))
+	return ticket, cmp.Or(err, unfetchedError(convert(short.Unfetched, exportEntry)))
 }
 
 // Revive is InviteCard for a device that was removed with a cut. With a role above Read, the edits that the cut has
@@ -76,15 +77,15 @@ func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) 
 		return commit.ID{}, err
 	}
 	id, err := membership.Change(ctx, &d.stored, func(m *membership.Amending) error { return m.SetRole(who, role, false) })
-	return id, cmp.Or(err, unfetchedError(short.unfetched))
+	return id, cmp.Or(err, unfetchedError(convert(short.Unfetched, exportEntry)))
 }
 
 // prepareDemotion is prepareDeparture if a member has a higher role than the given one.
-func (d *Doc) prepareDemotion(ctx context.Context, who commit.Author, role commit.Role) (shortfall, error) {
-	x := departure{who: who, demotion: true}
-	demotes, _ := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return x.leaving(s.Core).Highest() > role }) // the caller gets the same error later
+func (d *Doc) prepareDemotion(ctx context.Context, who commit.Author, role commit.Role) (departure.Shortfall, error) {
+	x := departure.Plan{Who: who, Demotion: true}
+	demotes, _ := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return x.Leaving(s.Core).Highest() > role }) // the caller gets the same error later
 	if !demotes {
-		return shortfall{}, nil
+		return departure.Shortfall{}, nil
 	}
 	return d.prepareDeparture(ctx, x)
 }

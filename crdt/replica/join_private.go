@@ -15,12 +15,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
-
-// errStaleBase means that a member has sent a compacted history that the ticket does not confirm.
-var errStaleBase = errors.New("its compacted history lacks changes of membership that the ticket names; try again when the issuer is online")
 
 // join holds no ticket for later, since nothing of a private document is readable without a role.
 func (x *privateShelf) join(ctx context.Context, t Ticket, name string) (*Doc, error) {
@@ -97,7 +95,7 @@ func (d *privateDoc) fetchFromOthers(ctx context.Context, t Ticket, away error, 
 func (d *privateDoc) checkHeads(ctx context.Context, from peer.ID, heads []commit.ID) error {
 	return d.stored.Use(ctx, func(s *stored.State) error {
 		if s.Core.Compacted() && slices.ContainsFunc(heads, func(id commit.ID) bool { return !s.Core.HasAmendment(id) }) {
-			return fmt.Errorf("join document %s from member %s: %w", d.id, from, errStaleBase)
+			return fmt.Errorf("join document %s from member %s: %w", d.id, from, spaces.ErrStaleBase)
 		}
 		return nil
 	})

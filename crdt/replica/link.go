@@ -9,8 +9,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/departure"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 )
 
 const (
@@ -185,7 +187,7 @@ func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unli
 		}
 		return r.links.Unlink(ctx, device, func(stray func(crdt.Device) bool) (err error) {
 			result, err = r.removeEverywhere(ctx, device, stray)
-			result.Unsynced, result.Unfetched = short.unsynced, short.unfetched
+			result.Unsynced, result.Unfetched = short.Unsynced, convert(short.Unfetched, exportEntry)
 			return err
 		})
 	})
@@ -196,22 +198,22 @@ func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unli
 }
 
 // prepareUnlink is prepareDeparture for all documents that have a device as another member.
-func (r *Replica) prepareUnlink(ctx context.Context, device commit.Author) (shortfall, error) {
-	var roots []*privateDoc
+func (r *Replica) prepareUnlink(ctx context.Context, device commit.Author) (departure.Shortfall, error) {
+	var roots []*spaces.Doc
 	for _, d := range r.private.only(r.Docs()) {
 		circle, _ := d.mesh.ReadCircle(ctx) // the removal gets the same error
-		if circle.Has(device) && d.findWorkspace(ctx) == nil {
-			roots = append(roots, d)
+		if circle.Has(device) && d.place.FindWorkspace(ctx) == nil {
+			roots = append(roots, d.place)
 		}
 	}
-	return r.prepareDeparture(ctx, departure{who: device, oneDevice: true}, roots...)
+	return r.departures.Prepare(ctx, departure.Plan{Who: device, OneDevice: true}, roots...)
 }
 
 // removeEverywhere removes a device from all documents in which this one has a higher role.
 func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, stray func(crdt.Device) bool) (result Unlinked, err error) {
 	var docs, following []*privateDoc
 	for _, d := range r.private.only(r.Docs()) {
-		if d.stored.Touch(ctx) == nil && d.Workspace() != nil {
+		if d.stored.Touch(ctx) == nil && d.place.Workspace() != nil {
 			following = append(following, d)
 		} else {
 			docs = append(docs, d)
@@ -240,9 +242,9 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 
 	// An index stands for the documents of its workspace, but for those that its removal does not reach.
 	for _, d := range following {
-		if w := d.Workspace(); w != nil && d.Shuns(device) {
-			w.tendNow(ctx, d)
-			result.Missing = append(result.Missing, d.orphans(ctx, w.space.team.Load().Members)...)
+		if w := d.place.Workspace(); w != nil && d.place.Shuns(device) {
+			w.TendNow(ctx, d.place)
+			result.Missing = append(result.Missing, r.departures.Orphans(ctx, d.place, w.Team().Members)...)
 			if role, err := d.stored.Role(ctx, device); err != nil || role > commit.None {
 				result.Remains = append(result.Remains, d.Doc)
 			}

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -31,9 +32,8 @@ type privateDoc struct {
 	*Doc
 	mesh       *meshsync.Doc
 	members    *membersync.Doc
-	supplier   *membership.Supplier
 	compaction *compaction.Doc
-	place      place
+	workspace  atomic.Pointer[Workspace] // nil until an index is first asked for it
 
 	// The document's mu guards the following.
 	keeping docKeeping
@@ -43,9 +43,9 @@ func (x *privateShelf) open(doc *Doc) (version, syncer.Syncer) {
 	d := &privateDoc{Doc: doc}
 	d.stored.Init(x.replica.set, stored.Entry{ID: d.id, Name: d.name, Private: true}, d)
 	d.carrier = carrier.New(&d.stored, &x.replica.station)
-	d.members = membersync.New(d.carrier, x.replica.mesh, d, d.noteRemoval)
+	d.place = x.replica.spaces.NewDoc(d.carrier, d.noteRemoval)
+	d.members = d.place.Members()
 	d.mesh = d.members.Mesh()
-	d.supplier = membership.NewSupplier(d.members)
 	d.compaction = compaction.New(x.replica.o.compaction(), d.members, d.IsKeeper)
 	return d, d.mesh
 }
@@ -71,6 +71,9 @@ func (x *privateShelf) find(topic [32]byte) *privateDoc {
 	return x.byTopic[topic]
 }
 
+// byID returns the document with an ID, or nil.
+func (x *privateShelf) byID(id commit.ID) *privateDoc { return x.find(wire.Topic(id)) }
+
 // only returns the private ones of these documents, in their order.
 func (x *privateShelf) only(docs []*Doc) (list []*privateDoc) {
 	for _, d := range docs {
@@ -92,8 +95,8 @@ func (x *privateShelf) meshOptions() meshsync.Options {
 // IndexOf returns the index of a document's workspace, or the zero ID.
 func (x *privateShelf) IndexOf(ctx context.Context, doc commit.ID) commit.ID {
 	if d := x.replica.byID(doc); d != nil {
-		if w := d.findWorkspace(ctx); w != nil {
-			return w.index.id
+		if w := d.place.FindWorkspace(ctx); w != nil {
+			return w.Index().ID()
 		}
 	}
 	return commit.ID{}
@@ -102,7 +105,7 @@ func (x *privateShelf) IndexOf(ctx context.Context, doc commit.ID) commit.ID {
 // OfferAgain offers a document to a member that lacks it, if that is a keeper.
 func (x *privateShelf) OfferAgain(doc commit.ID, member commit.Author) {
 	r := x.replica
-	if d := x.find(wire.Topic(doc)); d != nil {
+	if d := x.byID(doc); d != nil {
 		r.set.Spawn(func() { r.keeperClient.OfferAgain(handle{d.Doc}, member) })
 	}
 }
@@ -110,7 +113,11 @@ func (x *privateShelf) OfferAgain(doc commit.ID, member commit.Author) {
 // resumeLoaded schedules the background work of the documents that were loaded before Run.
 func (x *privateShelf) resumeLoaded(ctx context.Context) {
 	for _, d := range x.loaded() {
-		_ = d.stored.Use(ctx, func(s *stored.State) error { d.supplier.SupplySoon(s); d.compaction.MaintainHorizonSoon(s); return nil })
+		_ = d.stored.Use(ctx, func(s *stored.State) error {
+			d.place.Supplier().SupplySoon(s)
+			d.compaction.MaintainHorizonSoon(s)
+			return nil
+		})
 	}
 }
 
@@ -121,7 +128,7 @@ func (d *privateDoc) shelve() {
 
 func (d *privateDoc) unshelve() {
 	d.mesh.Remove()
-	d.replica.spaces.leave(d)
+	d.replica.spaces.Leave(d.place)
 
 	r := d.replica
 	r.mu.Lock()
@@ -131,10 +138,10 @@ func (d *privateDoc) unshelve() {
 
 // NoteLog updates the catalog and the keepers, and schedules the keys and votes that this device owes.
 func (d *privateDoc) NoteLog(s *stored.State, amended bool) {
-	d.notePlace(s, amended)
+	d.place.NotePlace(s, amended)
 	d.mesh.Update(s.Core, s.Tip, amended)
 
-	d.supplier.SupplySoon(s)
+	d.place.Supplier().SupplySoon(s)
 	d.compaction.MaintainHorizonSoon(s)
 	d.noteKeeping(s)
 }
@@ -146,7 +153,7 @@ func (d *privateDoc) noteChange() { d.replica.links.Touch(d.id) }
 func (d *privateDoc) NoteReceived(ctx context.Context, turn stored.Turn, from peer.ID, c *stored.Change) {
 	applied := c.Report.Applied
 	d.mesh.Spread(from, applied, c.AppliedHeads)
-	d.reportLostWork(ctx, turn, applied)
+	d.place.Recovery().ReportLostWork(ctx, turn, applied)
 	d.followRecovery(applied)
 }
 
@@ -156,8 +163,8 @@ func (d *privateDoc) Charge(from peer.ID, size uint64) error {
 
 // RemovedBy leaves the answer to the workspace, if there is one. A role that only the document has lost is granted again.
 func (d *privateDoc) RemovedBy() (commit.Author, bool) {
-	if w := d.Workspace(); w != nil {
-		return w.index.RemovedBy()
+	if w := d.place.Workspace(); w != nil {
+		return w.Index().Members().Mesh().RemovedBy()
 	}
 	return d.mesh.RemovedBy()
 }
@@ -173,7 +180,7 @@ func (d *privateDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
 // loaded returns the private documents that are in memory.
 func (x *privateShelf) loaded() (list []*privateDoc) {
 	for _, doc := range x.replica.set.Loaded() {
-		if d := x.find(wire.Topic(doc.ID())); d != nil {
+		if d := x.byID(doc.ID()); d != nil {
 			list = append(list, d)
 		}
 	}
@@ -184,7 +191,7 @@ func (x *privateShelf) loaded() (list []*privateDoc) {
 func (d *privateDoc) noteRemoval(proof []block.Block) {
 	d.followRecovery(proof)
 	d.noteChange()
-	d.announceRemoval()
+	d.place.AnnounceRemoval()
 }
 
 func (d *privateDoc) Explain(ctx context.Context, err error) error {

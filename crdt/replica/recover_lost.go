@@ -3,14 +3,11 @@ package replica
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
@@ -20,11 +17,11 @@ import (
 // edits of all its documents that are here.
 func (d *Doc) LostWork(ctx context.Context) (w crdt.LostWork, err error) {
 	err = d.stored.Use(ctx, func(s *stored.State) (err error) { w, err = s.Core.LostWork(); return err })
-	space := d.indexed()
+	space := d.place.Indexed()
 	if err != nil || space == nil {
 		return w, err
 	}
-	byDoc, err := space.lostEdits(ctx)
+	byDoc, err := space.LostEdits(ctx)
 	for _, edits := range byDoc {
 		w.Edits = append(w.Edits, edits...)
 	}
@@ -46,15 +43,19 @@ type ReapplyOptions struct {
 //
 // Call it on one device only: concurrent calls insert texts twice.
 func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
-	if _, ok := d.asPrivate(); !ok && o.Key != nil {
+	p, ok := d.asPrivate()
+	if !ok && o.Key != nil {
 		return w, errNoRecoveryKey
 	}
+	if !ok {
+		return w, fmt.Errorf("change members of %s: the document is not private: %w", d.id, cmp.Or(d.stored.Alive(), ctx.Err(), crdt.ErrVersion))
+	}
 	d.syncIfPrivate(ctx)
-	if w, err = d.reapply(ctx, o); err != nil {
+	if w, err = p.place.Recovery().Reapply(ctx, signerOf(o.Key)); err != nil {
 		return w, err
 	}
-	if space := d.indexed(); space != nil {
-		edits, err := space.reapply(ctx, o)
+	if space := d.place.Indexed(); space != nil {
+		edits, err := space.Reapply(ctx, signerOf(o.Key))
 		if err != nil {
 			return crdt.LostWork{}, err
 		}
@@ -62,69 +63,6 @@ func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, e
 	}
 	d.syncIfPrivate(ctx)
 	return w, nil
-}
-
-// reapply is Reapply for this document alone, without the network.
-func (d *Doc) reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
-	// The removals come first. With the recovery key they are made in its name.
-	remove := func(m *membership.Amending) (err error) {
-		me, _ := roster.Of(m.Core).Find(d.replica.author)
-		if me.Role != commit.Owner {
-			return fmt.Errorf("apply lost work to %s: this device is no owner: %w", d.id, crdt.ErrRole)
-		}
-		if w, err = m.Core.LostWork(); err != nil {
-			return err
-		}
-		if membership.CheckOwnMembers(m.Core) != nil { // they are repeated in the workspace's index
-			return m.Supply()
-		}
-		for _, a := range w.Removals {
-			if o.Key != nil { // its revocations must name an owner
-				a.Grants = append(a.Grants, me.Grant)
-			}
-			if err := m.Amend(a); err != nil && !errors.Is(err, crdt.ErrMember) { // an earlier one may have voided its invitation
-				return err
-			}
-		}
-		return cmp.Or(m.Rekey(), m.Supply()) // after the removals, since all members get the lost device's keys
-	}
-
-	if o.Key != nil {
-		p, _ := d.asPrivate()
-		err = p.commitAs(ctx, *o.Key, remove)
-	} else {
-		_, err = membership.Change(ctx, &d.stored, remove)
-	}
-
-	if err == nil && len(w.Edits) > 0 { // under the key that the removals have made
-		_, err = d.stored.CommitGenerated(ctx, func(s *stored.State) error { return s.Core.ReapplyEdits() })
-	}
-	if errors.Is(err, crdt.ErrLocked) && o.Key == nil {
-		err = fmt.Errorf("%w; the recovery key opens the lost work: p2pnode doc reapply %s --key-file FILE", err, d.id)
-	}
-	if err != nil {
-		return crdt.LostWork{}, err
-	}
-	return w, nil
-}
-
-// reportLostWork logs that new commits hold lost work. The caller holds the turn.
-func (d *privateDoc) reportLostWork(ctx context.Context, turn stored.Turn, applied []block.Block) {
-	var w crdt.LostWork
-	err := turn.Use(ctx, func(s *stored.State) (err error) {
-		if slices.ContainsFunc(applied, func(b block.Block) bool {
-			id, _ := commit.IDOf(b.Cid())
-			author, _ := s.Core.AuthorOf(id)
-			return s.Core.Role(author) == commit.None
-		}) {
-			w, err = s.Core.LostWork()
-		}
-		return err
-	})
-	if err == nil && !w.Empty() {
-		d.replica.log.Warn("a recovery has voided work of the lost device", "doc", d.id, "edits", len(w.Edits),
-			"removals", len(w.Removed), "invitations", len(w.Invited), "recover", "p2pnode doc reapply "+d.id.String())
-	}
 }
 
 // unlinkLost unlinks those removed devices that are lost. Otherwise this device would go on sharing documents with
@@ -152,7 +90,7 @@ func (r *Replica) unlinkLost(ctx context.Context, removal *Removal, named commit
 // replaced, since several devices may hear of the recovery at once.
 func (d *privateDoc) followRecovery(commits []block.Block) {
 	r := d.replica
-	if !r.links.IsLinked() || (d.place.space.Load() != nil && !d.IsWorkspace()) { // there the key removes creators that are not lost
+	if !r.links.IsLinked() || d.place.IsPage() { // there the key removes creators that are not lost
 		return
 	}
 	for _, b := range commits {

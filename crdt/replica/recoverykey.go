@@ -5,13 +5,13 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base32"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/recovery"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 )
 
 // ErrRecoveryKey means that a text is not a recovery key, or that a key is not the document's.
-var ErrRecoveryKey = errors.New("invalid recovery key")
+var ErrRecoveryKey = recovery.ErrRecoveryKey
 
 // RecoveryKey is the offline secret that reads a private document and replaces its owners: see [Replica.Recover].
 // No node stores it. Documents name only its Card, so one key can serve many.
@@ -64,4 +64,12 @@ func ParseRecoveryKey(text string) (RecoveryKey, error) {
 		return RecoveryKey{}, fmt.Errorf("read recovery key: %w: it is cut off or mistyped", ErrRecoveryKey)
 	}
 	return k, nil
+}
+
+// signerOf returns the signing key of an optional recovery key, or nil.
+func signerOf(k *RecoveryKey) ed25519.PrivateKey {
+	if k == nil {
+		return nil
+	}
+	return k.signing()
 }

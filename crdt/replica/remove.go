@@ -1,22 +1,12 @@
 package replica
 
 import (
-	"cmp"
 	"context"
-	"maps"
-	"slices"
-	"time"
-
-	"github.com/ipfs/go-cid"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/departure"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
@@ -73,7 +63,7 @@ func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 	if len(o.Cut) > 0 {
 		prepare = d.prepareCut
 	}
-	short, err := prepare(ctx, departure{who: who, oneDevice: o.Device, cut: o.Cut})
+	short, err := prepare(ctx, departure.Plan{Who: who, OneDevice: o.Device, Cut: o.Cut})
 	if err != nil {
 		return Removal{}, err
 	}
@@ -82,29 +72,17 @@ func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 	if err != nil {
 		return Removal{}, err
 	}
-	removal.Unsynced, removal.Unfetched = short.unsynced, short.unfetched
+	removal.Unsynced, removal.Unfetched = short.Unsynced, convert(short.Unfetched, exportEntry)
 	return removal, nil
 }
 
 // prepareCut is prepareDeparture for a removal with a cut.
-func (d *Doc) prepareCut(ctx context.Context, x departure) (shortfall, error) {
+func (d *Doc) prepareCut(ctx context.Context, x departure.Plan) (departure.Shortfall, error) {
 	p, ok := d.asPrivate()
 	if !ok { // the revocation is refused
-		return shortfall{}, nil
+		return departure.Shortfall{}, nil
 	}
-	return p.prepareWithCut(ctx, x)
-}
-
-// prepareWithCut waits for no commits, since a cut voids all that this node lacks on purpose.
-func (d *privateDoc) prepareWithCut(ctx context.Context, x departure) (shortfall, error) {
-	synced := d.members.SyncBriefly(ctx)
-	leaving, err := stored.Query(ctx, &d.stored, func(s *stored.State) roster.List { return x.atStake(s.Core, d.replica.author) })
-	if len(leaving) > 0 {
-		salvaging, cancel := catchup.Within(ctx, salvageTime)
-		defer cancel()
-		d.salvage(salvaging, leaving, x.cut...)
-	}
-	return shortfall{unsynced: !synced}, err
+	return d.replica.departures.PrepareCut(ctx, p.place, x)
 }
 
 // remove writes the revocation for Remove and for the unlinking of a device, which have prepared it. The result tells the
@@ -119,112 +97,11 @@ func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 		return Removal{}, err
 	}
 	result := Removal{Commit: e.Commit, Removed: e.Removed, Invited: e.Invited}
-	result.Missing = d.orphans(context.WithoutCancel(ctx), e.Staying)
+	result.Missing = d.replica.departures.Orphans(context.WithoutCancel(ctx), d.place, e.Staying)
 	if len(result.Missing) > 0 {
 		d.replica.log.Warn("attachments of a removed member are not on this node", "doc", d.id, "count", len(result.Missing))
 	}
 	return result, nil
-}
-
-// salvageTime is how long a removal fetches its target's attachments, since the target is never asked for them
-// afterwards. The target can still read meanwhile, and must not be able to prolong that.
-const salvageTime = 30 * time.Second
-
-// salvage fetches the attachments that a removal would orphan; for an index, those of all its documents too.
-func (d *privateDoc) salvage(ctx context.Context, leaving roster.List, cut ...commit.ID) {
-	r := d.replica
-	members, _ := stored.Query(ctx, &d.stored, func(s *stored.State) roster.List { return roster.Of(s.Core) }) // the removal reports any error
-	if !r.station.Online() || len(members.Connected(r.o.Host)) == 0 {
-		return
-	}
-
-	staying := members.Filter(func(m crdt.Device) bool { return !leaving.Has(m.Card.Device) })
-	if d.fetchOrphans(ctx, staying, cut...) {
-		d.members.SyncBriefly(ctx) // for the edits that were made meanwhile
-	}
-	if w := d.indexed(); w != nil {
-		_ = each(ctx, w.space.all(), tendsMax, func(doc *privateDoc) error { doc.fetchOrphans(ctx, staying); return nil }) // Missing lists the rest
-	}
-}
-
-// fetchOrphans fetches the attachments that orphans returns, and reports whether there are any.
-func (d *Doc) fetchOrphans(ctx context.Context, staying roster.List, cut ...commit.ID) bool {
-	r := d.replica
-	orphans := d.orphans(ctx, staying, cut...)
-	var fetches errgroup.Group
-	fetches.SetLimit(keeper.FetchesMax)
-	for _, b := range orphans {
-		fetches.Go(func() error {
-			ctx, cancel := context.WithCancel(ctx)
-			defer cancel()
-			noRoot := time.AfterFunc(membersync.BriefTime, cancel)
-			defer noRoot.Stop()
-			return r.o.Keep.Attachments.Fetch(ctx, b.Root, func(int64) error { noRoot.Stop(); return nil })
-		})
-	}
-	if err := fetches.Wait(); err != nil {
-		r.log.Debug("fetch attachments before a removal", "doc", d.id, "err", err)
-	}
-	return len(orphans) > 0
-}
-
-// orphans returns the attachments in the content that this node lacks and that none of these members is known to have
-// added, the smallest first. A cut names an earlier version of the content.
-func (d *Doc) orphans(ctx context.Context, members roster.List, cut ...commit.ID) []commit.Blob {
-	store := d.replica.o.Keep.Attachments
-	roots, err := d.stored.Attachments(ctx)
-	listsNone := err == nil && len(roots) == 0
-	if store == nil || listsNone {
-		return nil
-	}
-
-	// Start with the attachments in the content that are not stored here.
-	blobs := make(map[cid.Cid]commit.Blob)
-	content, _ := d.View(ctx) // the removal reports any error
-	if len(cut) > 0 {
-		if past, err := d.stored.At(ctx, cut...); err == nil {
-			content = past.View()
-		}
-	}
-	collectBlobs(blobs, content)
-	maps.DeleteFunc(blobs, func(root cid.Cid, _ commit.Blob) bool { return store.Holds(ctx, root) })
-
-	// The first commit that lists a root has added it. If its author is one of the members, the attachment is no
-	// orphan.
-	unseen := maps.Clone(blobs) // a later commit that lists a root has only copied the value
-	for c, err := range d.stored.Log(ctx) {
-		if err != nil || len(unseen) == 0 {
-			break
-		}
-		control, err := commit.ParseControl(c)
-		if err != nil {
-			break
-		}
-		for _, listed := range control.Blobs {
-			root, _ := commit.BlobRoot(listed)
-			if _, first := unseen[root]; first && members.Has(c.Author) {
-				delete(blobs, root)
-			}
-			delete(unseen, root)
-		}
-	}
-
-	return slices.SortedFunc(maps.Values(blobs), func(a, b commit.Blob) int { return cmp.Or(cmp.Compare(a.Size, b.Size), cmp.Compare(a.Name, b.Name)) })
-}
-
-func collectBlobs(blobs map[cid.Cid]commit.Blob, v any) {
-	switch v := v.(type) {
-	case commit.Blob:
-		blobs[v.Root] = v
-	case []any:
-		for _, child := range v {
-			collectBlobs(blobs, child)
-		}
-	case map[string]any:
-		for _, child := range v {
-			collectBlobs(blobs, child)
-		}
-	}
 }
 
 // Removed reports whether a member has proven that this device was removed from a private document, and by which

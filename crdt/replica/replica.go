@@ -78,11 +78,12 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/departure"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/wire"
@@ -97,7 +98,7 @@ const (
 	// PrivateDocsMax is the maximum number of private documents. An idle one takes about 3 kB of memory.
 	PrivateDocsMax = 50_000
 	// NameSizeMax is the maximum length of a document's name in bytes.
-	NameSizeMax = 255
+	NameSizeMax = stored.NameSizeMax
 	// memoryDefault is the default of Options.MemorySizeMax, in bytes.
 	memoryDefault = 256 << 20
 )
@@ -132,8 +133,8 @@ type Replica struct {
 	store        *store.Store
 	log          *slog.Logger
 	links        *linked.Device
-	spaces       spaces
-	catchUps     catchup.Progress
+	spaces       *spaces.Set
+	departures   departure.Preparer
 	mesh         *meshsync.Mesh
 	addresses    *addrbook.Book
 	keeperServer *keeper.Server
@@ -172,7 +173,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	}
 	r.public = publicShelf{replica: r, byTopic: make(map[[32]byte]*publicDoc)}
 	r.private = privateShelf{replica: r, byTopic: make(map[[32]byte]*privateDoc)}
-	r.spaces.init()
+
 	r.station.Init(station.Options{
 		Host: o.Host, OnFault: o.OnFault,
 		Refusal: func(p peer.ID, status wire.Status) error { return &StatusError{p, status} },
@@ -182,7 +183,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 	if err := r.openDocs(ctx); err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}
-	if err := errors.Join(r.resumePurges(ctx), r.resumeCuts(ctx), r.openSpaces(ctx)); err != nil {
+	if err := errors.Join(r.resumePurges(ctx), r.resumeCuts(ctx), r.spaces.LoadIndexes(ctx)); err != nil {
 		return nil, fmt.Errorf("open documents: %w", errors.Join(err, r.Close())) // sweeps may have begun
 	}
 	return r, nil
@@ -209,6 +210,8 @@ func (r *Replica) openDocs(ctx context.Context) error {
 		return err
 	}
 	r.mesh = meshsync.New(r.private.meshOptions())
+	r.spaces = spaces.NewSet(r.set, &r.station, r.mesh, library{r})
+	r.departures = departure.Preparer{Set: r.set, Spaces: r.spaces, Attachments: r.o.Keep.Attachments}
 	for id, name := range names {
 		r.add(id, name, r.shelf(private[id]))
 	}
@@ -252,15 +255,7 @@ func (r *Replica) Author() commit.Author { return r.author }
 
 // ParseID parses the ID of a document or commit, which is a CID.
 func ParseID(text string) (commit.ID, error) {
-	c, err := cid.Decode(text)
-	if err != nil {
-		return commit.ID{}, fmt.Errorf("read document ID %q: %w", HideTickets(text), err)
-	}
-	id, ok := commit.IDOf(c)
-	if !ok {
-		return commit.ID{}, fmt.Errorf("read document ID %q: the CID is not a commit's: %w", HideTickets(text), ErrUnknown)
-	}
-	return id, nil
+	return stored.ParseID(text)
 }
 
 // Open returns a document by name or ID. An unknown ID is added to the replica and sought among
@@ -270,7 +265,7 @@ func ParseID(text string) (commit.ID, error) {
 // "WORKSPACE/NAME", and an ID that a workspace lists, go to [Workspace.Open].
 func (r *Replica) Open(ctx context.Context, nameOrID string) (*Doc, error) {
 	if w, name := r.workspaceFor(ctx, nameOrID); w != nil {
-		return w.Open(ctx, name)
+		return r.exportDoc(w.Open(ctx, name))
 	}
 	d, id, err := r.find(nameOrID)
 	if err != nil {

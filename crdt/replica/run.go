@@ -85,9 +85,6 @@ func (r *Replica) run(ctx context.Context) {
 	// can still fetch the last edits while those are announced.
 	endLingering := r.station.OpenLingering(context.WithoutCancel(ctx))
 
-	r.o.Host.SetStreamHandler(wire.HelloProtocol, r.handleStream)
-	r.o.Host.SetStreamHandler(wire.Protocol, r.handleStream)
-	r.o.Host.SetStreamHandler(wire.PrivateProtocol, r.handleStream)
 	r.mu.Lock()
 	endBackground := r.station.OpenBackground(ctx) // under mu, or a new document could be started twice
 	for _, d := range r.public.byTopic {
@@ -95,6 +92,9 @@ func (r *Replica) run(ctx context.Context) {
 	}
 	r.mu.Unlock()
 
+	r.o.Host.SetStreamHandler(wire.HelloProtocol, r.handleStream)
+	r.o.Host.SetStreamHandler(wire.Protocol, r.handleStream)
+	r.o.Host.SetStreamHandler(wire.PrivateProtocol, r.handleStream)
 	stopRecovery := recoverylist.Serve(ctx, r.o.Host, r.calls, view[recoverylist.Doc]{r}.List)
 	listening := make(chan struct{})
 	r.station.Background(func(ctx context.Context) { r.keeperServer.Run(ctx, listening) })
@@ -109,7 +109,7 @@ func (r *Replica) run(ctx context.Context) {
 		r.mesh.ReadUnread(ctx)
 	})
 	r.station.Background(r.links.Run)
-	r.station.Background(r.runSpaces)
+	r.station.Background(r.spaces.Run)
 	r.station.Background(r.keeperClient.Run)
 
 	// Shut down: end the documents' goroutines, then accept no more requests, and last end those in progress.
@@ -145,7 +145,7 @@ func (r *Replica) setOffline(cause netswitch.Cause, holds bool) {
 	}
 	if !holds {
 		r.links.Wake()
-		r.spaces.wake()
+		r.spaces.Wake()
 		r.keeperClient.HurryAll()
 	}
 }

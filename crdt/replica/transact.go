@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
@@ -23,12 +24,12 @@ func (d *Doc) Transact(ctx context.Context, origin string, f func(tx *crdt.Tx, p
 	edit := func(tx *crdt.Tx, pending []stored.Step) error {
 		return f(tx, convert(pending, func(s stored.Step) Step { return Step(s) }))
 	}
-	return whenReleased(ctx, d, func() ([]commit.ID, error) { return d.stored.Transact(ctx, origin, edit) })
+	return spaces.WhenReleased(ctx, d.place, func() ([]commit.ID, error) { return d.stored.Transact(ctx, origin, edit) })
 }
 
 // Revert undoes chosen commits of this node: see [crdt.Doc.Revert]. Otherwise it is like Transact.
 func (d *Doc) Revert(ctx context.Context, origin string, commits ...commit.ID) ([]commit.ID, error) {
-	return whenReleased(ctx, d, func() ([]commit.ID, error) { return d.stored.Revert(ctx, origin, commits...) })
+	return spaces.WhenReleased(ctx, d.place, func() ([]commit.ID, error) { return d.stored.Revert(ctx, origin, commits...) })
 }
 
 // Find returns a cursor's position in a version: see [crdt.Doc.FindAt].
@@ -46,8 +47,8 @@ func (d *Doc) Blame(ctx context.Context, path []string, version ...commit.ID) (b
 		b, err = s.Core.Blame(path, version...)
 		return err
 	})
-	if w := d.Workspace(); w != nil { // in the document alone, its creator could add a device to any person
-		b.Person = w.space.team.Load().Person(b.Author)
+	if w := d.place.Workspace(); w != nil { // in the document alone, its creator could add a device to any person
+		b.Person = w.Team().Person(b.Author)
 	}
 	return b, err
 }

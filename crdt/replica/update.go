@@ -5,6 +5,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
@@ -21,11 +22,11 @@ var ErrPending = stored.ErrPending
 // reads, which do not show its edits; changing or waiting for the same document returns
 // [ErrInUpdate].
 func (d *Doc) Update(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, error) {
-	return whenReleased(ctx, d, func() (commit.ID, error) { return d.stored.Update(ctx, f) })
+	return spaces.WhenReleased(ctx, d.place, func() (commit.ID, error) { return d.stored.Update(ctx, f) })
 }
 
 // Gather is like Update for edits that need no separate Undo. Edits that arrive while the disk
 // is busy share one commit, which is cheaper.
 func (d *Doc) Gather(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, error) {
-	return whenReleased(ctx, d, func() (commit.ID, error) { return d.stored.Gather(ctx, f) })
+	return spaces.WhenReleased(ctx, d.place, func() (commit.ID, error) { return d.stored.Gather(ctx, f) })
 }

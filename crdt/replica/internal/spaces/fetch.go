@@ -1,4 +1,4 @@
-package replica
+package spaces
 
 import (
 	"cmp"
@@ -12,45 +12,50 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
-// fetchesMax is how many documents of a workspace are fetched at once. It leaves a slot for one that the user opens.
-const fetchesMax = syncer.PullsMax - 1
+// ErrStaleBase means that a member has sent a compacted history that the ticket does not confirm.
+var ErrStaleBase = errors.New("its compacted history lacks changes of membership that the ticket names; try again when the issuer is online")
+
+// FetchesMax is how many documents of a workspace are fetched at once. It leaves a slot for one that the user opens.
+const FetchesMax = syncer.PullsMax - 1
 
 var (
-	errNoSupplier = fmt.Errorf("%w: no connected member or keeper has the document for this device yet; try again when a manager is online, or after a recovery settle the workspace with its key", ErrUnreachable)
-	errForeign    = fmt.Errorf("%w: the entry names a document of another workspace or recovery key", ErrUnknown)
+	errNoSupplier = fmt.Errorf("%w: no connected member or keeper has the document for this device yet; try again when a manager is online, or after a recovery settle the workspace with its key", stream.ErrUnreachable)
+	ErrForeign    = fmt.Errorf("%w: the entry names a document of another workspace or recovery key", store.ErrUnknown)
 )
 
 // await returns a listed document, which it fetches unless it is here.
-func (w *Workspace) await(ctx context.Context, id commit.ID) (*Doc, error) {
-	r := w.index.replica
+func (w *Workspace) await(ctx context.Context, id commit.ID) (*stored.Doc, error) {
 	err := retry.Do(ctx, membersync.BriefTime, func(err error) bool { return err == errNoSupplier }, func() error {
 		err := w.fetch(ctx, id)
 		if err == errNoSupplier {
-			r.mesh.DialSoon(w.index.mesh.Circle())
+			w.index.spaces.mesh.DialSoon(w.index.mesh.Circle())
 		}
 		return err
 	})
-	if d := w.space.doc(id); d != nil && (err == nil || errors.Is(err, ErrRemoved)) {
-		return d.Doc, nil
+	if d := w.space.doc(id); d != nil && (err == nil || errors.Is(err, stored.ErrRemoved)) {
+		return d.stored, nil
 	}
-	if d := r.byID(id); d != nil && d.stored.Damage() != nil { // as Replica.Open does, so that it can be rebuilt
-		return d, d.stored.Damage()
+	if d := w.index.spaces.docs.Lookup(id); d != nil && d.Damage() != nil { // as Replica.Open does, so that it can be rebuilt
+		return d, d.Damage()
 	}
-	return nil, cmp.Or(err, errForeign)
+	return nil, cmp.Or(err, ErrForeign)
 }
 
 // lacks reports whether a listed document, or this device's role in it, has yet to arrive.
 func (w *Workspace) lacks(ctx context.Context, id commit.ID) bool {
 	if d := w.local(ctx, id); d != nil {
-		return !d.place.granted.Load()
+		return !d.granted.Load()
 	}
 	return !w.space.isForeign(id)
 }
@@ -67,9 +72,8 @@ func (w *Workspace) missing(ctx context.Context, l *workspace.Listing) (ids []co
 // suppliers returns the connected members: first this device's inviter and the higher roles, which can grant a missing
 // role at once, and last the keepers.
 func (w *Workspace) suppliers() []peer.ID {
-	r := w.index.replica
-	members := slices.Clone(w.space.team.Load().Members)
-	me, _ := members.Find(r.author)
+	members := slices.Clone(w.Team().Members)
+	me, _ := members.Find(w.index.set.Author)
 	rank := func(m crdt.Device) commit.Role {
 		switch {
 		case m.Keeper:
@@ -80,29 +84,28 @@ func (w *Workspace) suppliers() []peer.ID {
 		return m.Role
 	}
 	slices.SortStableFunc(members, func(a, b crdt.Device) int { return cmp.Compare(rank(b), rank(a)) })
-	return members.Connected(r.o.Host)
+	return members.Connected(w.index.station.Host)
 }
 
 // fetch gets a listed document from the first supplier that has it, unless it is here.
 func (w *Workspace) fetch(ctx context.Context, id commit.ID) error {
-	r := w.index.replica
 	if !w.lacks(ctx, id) {
 		return nil
 	}
 	if err := cmp.Or(w.index.stored.Alive(), w.index.stored.CheckRemoved()); err != nil {
 		return err
 	}
-	if !r.station.Online() {
-		return fmt.Errorf("it has not been fetched yet: %w", ErrOffline)
+	if !w.index.station.Online() {
+		return fmt.Errorf("it has not been fetched yet: %w", netswitch.ErrOffline)
 	}
 
 	err := errNoSupplier
 	for _, p := range w.suppliers() {
-		if membersync.CheckOffer(ctx, &r.station, p, id, nil) != nil {
+		if membersync.CheckOffer(ctx, w.index.station, p, id, nil) != nil {
 			continue
 		}
 		err = w.fetchFrom(ctx, p, id, nil)
-		if err == nil || errors.Is(err, errForeign) {
+		if err == nil || errors.Is(err, ErrForeign) {
 			break
 		}
 	}
@@ -111,31 +114,30 @@ func (w *Workspace) fetch(ctx context.Context, id commit.ID) error {
 
 // fetchFrom gets a listed document from one member. For signer, see Doc.request.
 func (w *Workspace) fetchFrom(ctx context.Context, p peer.ID, id commit.ID, signer ed25519.PrivateKey) error {
-	_, err := w.index.replica.obtain(ctx, id, "", func(d *privateDoc, isNew bool) error {
+	return w.index.spaces.docs.Obtain(ctx, id, func(d *Doc, isNew bool) error {
 		err := d.carrier.Fetch(ctx, signer, peer.AddrInfo{ID: p})
 		if isNew { // also after a failure: a part may have arrived
 			return cmp.Or(w.checkFetched(context.WithoutCancel(ctx), d, p), err)
 		}
 		return err
 	})
-	return err
 }
 
 // checkFetched refuses a document of another workspace, and a keeper's base from before a removal, which the removed
 // member may have forged.
-func (w *Workspace) checkFetched(ctx context.Context, d *privateDoc, from peer.ID) error {
+func (w *Workspace) checkFetched(ctx context.Context, d *Doc, from peer.ID) error {
 	if w.local(ctx, d.id) == nil {
 		if w.space.isForeign(d.id) {
-			return errForeign
+			return ErrForeign
 		}
 		return nil // nothing has arrived
 	}
-	team := w.space.team.Load()
+	team := w.Team()
 	device, _ := roster.Device(from)
 	supplier, _ := team.Members.Find(device)
 	return d.stored.Use(ctx, func(s *stored.State) error {
 		if supplier.Keeper && s.Core.Compacted() && reviewBy(s, team).LacksRemoval() {
-			return errStaleBase
+			return ErrStaleBase
 		}
 		return nil
 	})

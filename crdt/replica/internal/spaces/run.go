@@ -1,4 +1,4 @@
-package replica
+package spaces
 
 import (
 	"cmp"
@@ -30,31 +30,31 @@ const (
 // errDeferred ends a pass that is left to another device for now.
 var errDeferred = errors.New("the author of the last change of members may still be at work")
 
-// runSpaces amends and fetches the documents of all workspaces until ctx ends. Each job has its own loop, so that no
+// Run amends and fetches the documents of all workspaces until ctx ends. Each job has its own loop, so that no
 // download delays a removal.
-func (r *Replica) runSpaces(ctx context.Context) {
+func (x *Set) Run(ctx context.Context) {
 	arrivals := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
-		if device, err := roster.Device(c.RemotePeer()); err == nil && r.mesh.Knows(device) {
-			notify.Send(r.spaces.fetch)
+		if device, err := roster.Device(c.RemotePeer()); err == nil && x.mesh.Knows(device) {
+			notify.Send(x.fetch)
 		}
 	}}
-	r.o.Host.Network().Notify(arrivals)
-	defer r.o.Host.Network().StopNotify(arrivals)
+	x.station.Host.Network().Notify(arrivals)
+	defer x.station.Host.Network().StopNotify(arrivals)
 
 	var loops sync.WaitGroup
 	defer loops.Wait()
-	loops.Go(func() { r.repeatPass(ctx, r.spaces.fetch, (*Workspace).fetchPass) })
-	r.repeatPass(ctx, r.spaces.tend, (*Workspace).tendPass)
+	loops.Go(func() { x.repeatPass(ctx, x.fetch, (*Workspace).fetchPass) })
+	x.repeatPass(ctx, x.tend, (*Workspace).tendPass)
 }
 
 // repeatPass runs a pass over the workspaces in which this device reads, after each token and again after a failure.
-func (r *Replica) repeatPass(ctx context.Context, wake <-chan struct{}, pass func(*Workspace, context.Context) error) {
+func (x *Set) repeatPass(ctx context.Context, wake <-chan struct{}, pass func(*Workspace, context.Context) error) {
 	for failures := 0; ; {
-		r.findIndexes(ctx)
+		x.findIndexes(ctx)
 		began := time.Now()
 		var failed error
-		for _, w := range r.spaces.joined() {
-			if me, ok := w.space.team.Load().Members.Find(r.author); ok && !me.Keeper && w.index.stored.CheckRemoved() == nil {
+		for _, w := range x.joined() {
+			if me, ok := w.Team().Members.Find(x.set.Author); ok && !me.Keeper && w.index.stored.CheckRemoved() == nil {
 				failed = errors.Join(failed, pass(w, ctx))
 			}
 		}
@@ -68,7 +68,7 @@ func (r *Replica) repeatPass(ctx context.Context, wake <-chan struct{}, pass fun
 		case errors.Is(failed, errDeferred):
 			again = time.After(passRetryMin)
 		default:
-			r.log.Debug("follow workspaces", "err", failed)
+			x.set.Log.Debug("follow workspaces", "err", failed)
 			again = time.After(retry.Jitter(backoff.Delay(passRetryMin, passRetryMax, failures)))
 			rest += min(time.Since(began), passRetryMax)
 			failures++
@@ -88,12 +88,12 @@ func (r *Replica) repeatPass(ctx context.Context, wake <-chan struct{}, pass fun
 }
 
 // findIndexes loads the indexes that documents name and that have no record, since an earlier release has stored them.
-func (r *Replica) findIndexes(ctx context.Context) {
-	for _, sp := range r.spaces.list() {
+func (x *Set) findIndexes(ctx context.Context) {
+	for _, sp := range x.list() {
 		if sp.workspace() != nil {
 			continue
 		}
-		for _, d := range r.allDocs() {
+		for _, d := range x.docs.List() {
 			if sp.key.MayName(d.id) {
 				_ = d.stored.Touch(ctx) // a damaged index has reported itself
 			}
@@ -110,7 +110,7 @@ func (w *Workspace) fetchPass(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return each(ctx, w.missing(ctx, l), fetchesMax, func(id commit.ID) error { return w.fetch(ctx, id) })
+	return Each(ctx, w.missing(ctx, l), FetchesMax, func(id commit.ID) error { return w.fetch(ctx, id) })
 }
 
 func (w *Workspace) tendPass(ctx context.Context) error {
@@ -118,7 +118,7 @@ func (w *Workspace) tendPass(ctx context.Context) error {
 	if w.space.deferral() > 0 {
 		return errDeferred
 	}
-	return cmp.Or(w.tendAll(ctx, SettleOptions{}), err)
+	return cmp.Or(w.TendAll(ctx, SettleOptions{}), err)
 }
 
 // relist enters the documents that are here and whose entries or names the index lacks, under their last names. A crash
@@ -130,11 +130,11 @@ func (w *Workspace) relist(ctx context.Context) error {
 	}
 	defer sp.naming.Unlock()
 	l, err := w.listing(ctx)
-	if err != nil || sp.team.Load().Role(w.index.replica.author) < commit.Write {
+	if err != nil || sp.team.Load().Role(w.index.set.Author) < commit.Write {
 		return err
 	}
 
-	nameless := slices.DeleteFunc(sp.all(), func(d *privateDoc) bool { return l.Names[d.id] != "" })
+	nameless := slices.DeleteFunc(sp.all(), func(d *Doc) bool { return l.Names[d.id] != "" })
 	if len(nameless) == 0 {
 		return nil
 	}

@@ -1,4 +1,12 @@
-package replica
+// Package spaces gives the documents of each workspace the members of its index. Package workspace makes the decisions,
+// and this one carries them out. It owns all that a device holds in memory about workspaces.
+//
+// Read space.go first, and then doc.go, which ties a document's edits and sync to its workspace. workspace.go has the list,
+// fetch.go gets the listed documents, settle.go amends them, and run.go does both in the background. catchup.go and
+// work.go secure the work of a member who leaves.
+//
+// Invariant: a change of members is in force for all documents before any peer hears of it.
+package spaces
 
 import (
 	"context"
@@ -9,8 +17,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -20,10 +34,31 @@ const (
 	deferTime = 3 * time.Second
 	// headStart is how long an inviter grants only the documents that the new member asks for.
 	headStart = time.Second
+	// foreignMax is how many forged entries of one workspace are remembered. Any further ones stay pending.
+	foreignMax = 50_000
 )
 
-// spaces groups a replica's documents by their workspaces.
-type spaces struct {
+// Library is the list of a device's documents.
+type Library interface {
+	// Lookup returns a document of either version, or nil.
+	Lookup(commit.ID) *stored.Doc
+	// List returns the private documents.
+	List() []*Doc
+	// Create adds a private document without a local name.
+	Create(ctx context.Context, id commit.ID, h store.History) (*Doc, error)
+	// Obtain adds an empty one if need be, and calls fill. It removes a new one that stays empty, or turns out forged.
+	Obtain(ctx context.Context, id commit.ID, fill func(d *Doc, isNew bool) error) error
+	// Forget deletes a document from the device.
+	Forget(context.Context, *Doc) error
+}
+
+// Set groups a replica's documents by their workspaces.
+type Set struct {
+	set         *stored.Set
+	station     *station.Station
+	mesh        *meshsync.Mesh
+	docs        Library
+	catchUps    catchup.Progress
 	tend, fetch chan struct{} // tokens that wake the two loops of Run
 
 	mu    sync.Mutex // guards byKey; only a space's mu is taken under it
@@ -42,41 +77,49 @@ type space struct {
 	fetching lock.Mutex                     // held while Run fetches documents, and while they are forgotten
 
 	mu       sync.Mutex // guards the following; no other lock is taken under it
-	docs     map[commit.ID]*privateDoc
+	docs     map[commit.ID]*Doc
 	foreign  map[commit.ID]bool // listed, but with another label or recovery key
 	due      time.Time          // until then only the documents that are needed get the team's last change
 	watchers map[chan struct{}][]commit.ID
 }
 
-// openSpaces loads the indexes, so that the teams are known before any document is served or edited.
-func (r *Replica) openSpaces(ctx context.Context) error {
-	ids, err := r.store.Workspaces(ctx)
+// LoadIndexes loads the indexes, so that the teams are known before any document is served or edited.
+func (x *Set) LoadIndexes(ctx context.Context) error {
+	ids, err := x.set.Store.Workspaces(ctx)
 	for _, id := range ids {
-		if d := r.byID(id); d != nil {
-			_ = d.stored.Touch(ctx) // a damaged index has reported itself, and its documents are held
+		if d := x.docs.Lookup(id); d != nil {
+			_ = d.Touch(ctx) // a damaged index has reported itself, and its documents are held
 		}
 	}
 	return err
 }
 
-func (x *spaces) init() {
-	x.tend, x.fetch, x.byKey = make(chan struct{}, 1), make(chan struct{}, 1), make(map[workspace.Key]*space)
+// NewSet returns a set without workspaces.
+func NewSet(set *stored.Set, at *station.Station, mesh *meshsync.Mesh, docs Library) *Set {
+	return &Set{
+		set: set, station: at, mesh: mesh, docs: docs,
+		tend: make(chan struct{}, 1), fetch: make(chan struct{}, 1), byKey: make(map[workspace.Key]*space),
+	}
 }
 
-func (x *spaces) wake() {
+// Progress sums up the running catch-ups.
+func (x *Set) Progress() catchup.Counts { return x.catchUps.Counts() }
+
+// Wake makes both passes of Run due.
+func (x *Set) Wake() {
 	notify.Send(x.tend)
 	notify.Send(x.fetch)
 }
 
 // enter calls f with the space of a key locked, and returns that space.
-func (x *spaces) enter(key workspace.Key, f func(*space)) *space {
+func (x *Set) enter(key workspace.Key, f func(*space)) *space {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	sp := x.byKey[key]
 	if sp == nil {
 		sp = &space{
 			key: key, naming: lock.New(), fetching: lock.New(),
-			docs: make(map[commit.ID]*privateDoc), foreign: make(map[commit.ID]bool), watchers: make(map[chan struct{}][]commit.ID),
+			docs: make(map[commit.ID]*Doc), foreign: make(map[commit.ID]bool), watchers: make(map[chan struct{}][]commit.ID),
 		}
 		x.byKey[key] = sp
 	}
@@ -86,9 +129,9 @@ func (x *spaces) enter(key workspace.Key, f func(*space)) *space {
 	return sp
 }
 
-// leave takes a forgotten document out of its space, if it has one.
-func (x *spaces) leave(d *privateDoc) {
-	if sp := d.place.space.Load(); sp != nil {
+// Leave takes a forgotten document out of its space, if it has one.
+func (x *Set) Leave(d *Doc) {
+	if sp := d.space.Load(); sp != nil {
 		x.enter(sp.key, func(sp *space) {
 			delete(sp.docs, d.id)
 			if w := sp.workspace(); w != nil && w.index == d {
@@ -98,18 +141,18 @@ func (x *spaces) leave(d *privateDoc) {
 				delete(x.byKey, sp.key)
 			}
 		})
-		x.wake()
+		x.Wake()
 	}
 }
 
-func (x *spaces) list() []*space {
+func (x *Set) list() []*space {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return slices.Collect(maps.Values(x.byKey))
 }
 
 // joined returns the workspaces whose index is here.
-func (x *spaces) joined() (list []*Workspace) {
+func (x *Set) joined() (list []*Workspace) {
 	for _, sp := range x.list() {
 		if w := sp.workspace(); w != nil {
 			list = append(list, w)
@@ -132,13 +175,13 @@ func (sp *space) admits(device commit.Author) bool {
 	return team == nil || team.Members.Has(device)
 }
 
-func (sp *space) doc(id commit.ID) *privateDoc {
+func (sp *space) doc(id commit.ID) *Doc {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
 	return sp.docs[id]
 }
 
-func (sp *space) all() []*privateDoc {
+func (sp *space) all() []*Doc {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
 	return slices.Collect(maps.Values(sp.docs))
@@ -153,7 +196,7 @@ func (sp *space) isForeign(id commit.ID) bool {
 func (sp *space) setForeign(id commit.ID) {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
-	if len(sp.foreign) < PrivateDocsMax {
+	if len(sp.foreign) < foreignMax {
 		sp.foreign[id] = true
 	}
 }
@@ -210,4 +253,25 @@ func (sp *space) changes(wake chan struct{}) []commit.ID {
 	changed := sp.watchers[wake]
 	sp.watchers[wake] = nil
 	return changed
+}
+
+// Listing returns a workspace that lists a document, or nil.
+func (x *Set) Listing(ctx context.Context, id commit.ID) *Workspace {
+	for _, w := range x.joined() {
+		if l, err := w.listing(ctx); err == nil && l.Has(id) && !w.space.isForeign(id) {
+			return w
+		}
+	}
+	return nil
+}
+
+// Named returns the workspace that the first commit of a document names, if its index is here.
+func (x *Set) Named(doc commit.ID, first block.Block) *Workspace {
+	kind, key := workspace.OfFirst(doc, first)
+	for _, w := range x.joined() {
+		if kind == workspace.Document && w.space.key == key {
+			return w
+		}
+	}
+	return nil
 }

@@ -1,0 +1,79 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+)
+
+// Reapply repeats the lost work in this document alone, without the network. The recovery key may be nil.
+func (d *Doc) Reapply(ctx context.Context, key ed25519.PrivateKey) (w crdt.LostWork, err error) {
+	// The removals come first. With the recovery key they are made in its name.
+	remove := func(m *membership.Amending) (err error) {
+		me, _ := roster.Of(m.Core).Find(d.set.Author)
+		if me.Role != commit.Owner {
+			return fmt.Errorf("apply lost work to %s: this device is no owner: %w", d.id, crdt.ErrRole)
+		}
+		if w, err = m.Core.LostWork(); err != nil {
+			return err
+		}
+		if membership.CheckOwnMembers(m.Core) != nil { // they are repeated in the workspace's index
+			return m.Supply()
+		}
+		for _, a := range w.Removals {
+			if key != nil { // its revocations must name an owner
+				a.Grants = append(a.Grants, me.Grant)
+			}
+			if err := m.Amend(a); err != nil && !errors.Is(err, crdt.ErrMember) { // an earlier one may have voided its invitation
+				return err
+			}
+		}
+		return cmp.Or(m.Rekey(), m.Supply()) // after the removals, since all members get the lost device's keys
+	}
+
+	if key != nil {
+		err = d.CommitAs(ctx, key, remove)
+	} else {
+		_, err = membership.Change(ctx, d.stored, remove)
+	}
+
+	if err == nil && len(w.Edits) > 0 { // under the key that the removals have made
+		_, err = d.stored.CommitGenerated(ctx, func(s *stored.State) error { return s.Core.ReapplyEdits() })
+	}
+	if errors.Is(err, crdt.ErrLocked) && key == nil {
+		err = fmt.Errorf("%w; the recovery key opens the lost work: p2pnode doc reapply %s --key-file FILE", err, d.id)
+	}
+	if err != nil {
+		return crdt.LostWork{}, err
+	}
+	return w, nil
+}
+
+// ReportLostWork logs that new commits hold lost work.
+func (d *Doc) ReportLostWork(ctx context.Context, turn stored.Turn, applied []block.Block) {
+	var w crdt.LostWork
+	err := turn.Use(ctx, func(s *stored.State) (err error) {
+		if slices.ContainsFunc(applied, func(b block.Block) bool {
+			id, _ := commit.IDOf(b.Cid())
+			author, _ := s.Core.AuthorOf(id)
+			return s.Core.Role(author) == commit.None
+		}) {
+			w, err = s.Core.LostWork()
+		}
+		return err
+	})
+	if err == nil && !w.Empty() {
+		d.set.Log.Warn("a recovery has voided work of the lost device", "doc", d.id, "edits", len(w.Edits),
+			"removals", len(w.Removed), "invitations", len(w.Invited), "recover", "p2pnode doc reapply "+d.id.String())
+	}
+}

@@ -1,0 +1,262 @@
+package spaces
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+)
+
+// roundsMax limits the rounds in which members are asked, whose answers may name further ones.
+const roundsMax = 4
+
+// Depth says how hard a catch-up looks for commits.
+type Depth int
+
+const (
+	// ReportedOnly takes the versions that connected members report, and the documents that are missing here.
+	ReportedOnly Depth = iota
+	// UnreportedToo also asks for the others, since a member reports no copy that has yet to name this device.
+	UnreportedToo
+	// AbsentToo also dials the members that are not connected, and waits for one whose connection turns out dead.
+	AbsentToo
+)
+
+// catchUp connects package catchup to the replica. A root is a document with members of its own: a single one, or an index.
+type catchUp struct {
+	*catchup.CatchUp
+	spaces *Set
+	depth  Depth
+	signer ed25519.PrivateKey // see Doc.request
+	// Leaving, unless nil, returns the members of a root that are about to lose their roles.
+	Leaving func(*crdt.Doc) roster.List
+
+	members map[commit.Author]*reporter
+	rootOf  map[commit.ID]*Doc // of each wanted document
+	synced  sync.Map           // has the IDs of the documents that some member has confirmed or sent
+}
+
+// NewCatchUp returns a catch-up, which the caller must End.
+func (x *Set) NewCatchUp(how Depth) *catchUp {
+	return &catchUp{
+		CatchUp: catchup.New(&x.catchUps), spaces: x, depth: how,
+		members: make(map[commit.Author]*reporter), rootOf: make(map[commit.ID]*Doc),
+	}
+}
+
+// FetchRoots asks the members of some roots for their versions, and fetches those of the roots. That may show further
+// members, so it takes several rounds.
+func (c *catchUp) FetchRoots(ctx context.Context, roots ...*Doc) error {
+	for range roundsMax {
+		var unasked []catchup.Member
+		for _, d := range roots {
+			c.rootOf[d.id] = d
+			unasked = append(unasked, c.addMembers(ctx, d)...)
+		}
+		c.Ask(ctx, unasked)
+		if err := c.Fetch(ctx, slices.Collect(maps.Keys(c.rootOf))); err != nil || len(unasked) == 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+// addMembers notes the members of a root, and returns the new ones.
+func (c *catchUp) addMembers(ctx context.Context, root *Doc) (added []catchup.Member) {
+	var members, leaving roster.List
+	_ = root.stored.Use(ctx, func(s *stored.State) error { // the change that follows gets the same error
+		members = roster.Of(s.Core)
+		if c.Leaving != nil {
+			leaving = c.Leaving(s.Core)
+		}
+		return nil
+	})
+
+	for _, m := range members {
+		device := m.Card.Device
+		if device == c.spaces.set.Author || m.Role == commit.Recovery {
+			continue
+		}
+		if c.members[device] == nil {
+			c.members[device] = &reporter{of: c, device: device, peer: roster.Peer(device)}
+			added = append(added, c.members[device])
+		}
+		if leaving.Has(device) {
+			c.members[device].leaves = true
+		}
+	}
+	return added
+}
+
+// FetchDocs fetches the documents of a workspace after its index, and returns those that have not arrived.
+func (c *catchUp) FetchDocs(ctx context.Context, w *Workspace) (unfetched []Entry, _ error) {
+	l, err := w.listing(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ids := slices.Collect(maps.Keys(l.Names))
+	for _, d := range w.Present(ctx, l) {
+		if !l.Has(d.id) {
+			ids = append(ids, d.id)
+		}
+	}
+	ids = slices.DeleteFunc(ids, w.space.isForeign)
+	for _, id := range ids {
+		c.rootOf[id] = w.index
+	}
+
+	err = c.Fetch(ctx, ids)
+	for _, id := range ids {
+		if c.Unfetched(id) {
+			unfetched = append(unfetched, entryOf(l, id))
+		}
+	}
+	return unfetched, err
+}
+
+// IsUnsynced reports whether a root has other members, and none of them has confirmed or sent its version.
+func (c *catchUp) IsUnsynced(root *Doc) bool {
+	_, synced := c.synced.Load(root.id)
+	return !synced && root.mesh.Circle().Len() > 0
+}
+
+// reporter implements catchup.Member.
+type reporter struct {
+	of     *catchUp
+	device commit.Author
+	peer   peer.ID
+	leaves bool
+
+	report   meshsync.Report
+	reported bool
+}
+
+func (m *reporter) Leaves() bool { return m.leaves }
+
+func (m *reporter) isConnected() bool {
+	return m.of.spaces.station.Online() && redial.Connected(m.of.spaces.station.Host, m.peer)
+}
+
+func (m *reporter) Dial(ctx context.Context) {
+	if m.of.spaces.station.Online() {
+		_ = m.of.spaces.mesh.Search(ctx, m.device, peer.AddrInfo{ID: m.peer}) // the connection shows the outcome
+	}
+}
+
+func (m *reporter) KeepAlive(ctx context.Context) { m.of.spaces.mesh.KeepAlive(ctx, m.device) }
+
+func (m *reporter) Ask(ctx context.Context) (online bool) {
+	if m.of.depth == AbsentToo {
+		m.Dial(ctx)
+	}
+	if !m.isConnected() {
+		return false
+	}
+
+	began := time.Now()
+	request := func() (err error) {
+		m.report, err = m.of.spaces.mesh.RequestReport(ctx, m.device)
+		return err
+	}
+	err := retry.Do(ctx, retry.PauseMax, station.IsBusy, func() error { return redial.Across(ctx, m.of.spaces.station.Host, m.peer, request) })
+	m.reported = err == nil
+
+	switch {
+	case err == nil, station.IsBusy(err), ctx.Err() != nil:
+		return true
+	case m.isConnected(): // a node that has turned its sync off refuses the stream
+		return !errors.Is(err, network.ErrReset) && !redial.Unsupported(err)
+	case m.of.depth < AbsentToo:
+		return false
+	case time.Since(began) >= redial.QuietTime: // only a timeout says that it is gone
+		return true
+	}
+	m.Dial(ctx)
+	return m.isConnected()
+}
+
+func (m *reporter) Differs(doc commit.ID) (version wire.Digest, differs bool) {
+	c := m.of
+	root := c.rootOf[doc]
+	version, same := c.spaces.mesh.Reported(m.report, doc)
+	switch {
+	case !root.mesh.Circle().Has(m.device):
+		return version, false
+	case same:
+		c.synced.Store(doc, true)
+		return version, false
+	case version != wire.Digest{}, !m.reported, c.depth >= UnreportedToo, doc == root.id:
+		return version, true
+	}
+	d := root.space.Load().doc(doc)
+	return version, d == nil || !d.granted.Load()
+}
+
+func (m *reporter) Pull(ctx context.Context, doc commit.ID) (moved bool, err error) {
+	began := time.Now()
+	moved, err = m.pull(meshsync.NoDial(ctx), doc)
+	if err == nil {
+		m.of.synced.Store(doc, true)
+		return moved, nil
+	}
+
+	// On a slow line a pull can time out behind the bytes of others. The member is sending then, not failing.
+	m.of.spaces.set.Log.Debug("catch up", "doc", doc, "peer", m.peer, "err", err)
+	moved = moved || redial.HeardSince(m.of.spaces.station.Host, m.peer, began.Add(stream.IdleTimeout/2))
+
+	version, _ := m.of.spaces.mesh.Reported(m.report, doc)
+	hasNone := station.IsDenied(err) && version == wire.Digest{}
+	final := []error{netswitch.ErrOffline, store.ErrDamaged, ErrStaleBase, crdt.ErrInvalid, wire.ErrMalformed, wire.ErrLimit}
+	switch {
+	case hasNone, errors.Is(err, ErrForeign):
+		return moved, nil
+	case station.IsDenied(err), slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) }):
+		return moved, fmt.Errorf("%w: %w", catchup.ErrFinal, err)
+	}
+	return moved, err
+}
+
+func (m *reporter) pull(ctx context.Context, doc commit.ID) (moved bool, _ error) {
+	c := m.of
+	if !c.spaces.station.Online() {
+		return false, netswitch.ErrOffline
+	}
+
+	d := c.rootOf[doc]
+	if doc != d.id {
+		w := &Workspace{d, d.space.Load()}
+		d = w.local(ctx, doc)
+		if d == nil {
+			if err := membersync.CheckOffer(ctx, c.spaces.station, m.peer, doc, c.signer); err != nil {
+				return false, err
+			}
+			return false, w.fetchFrom(ctx, m.peer, doc, c.signer)
+		}
+		if !d.mesh.IsMember(m.peer) { // the index names it, and this copy is older
+			d.carrier.Proven().Add(m.peer)
+		}
+	}
+	return d.carrier.From(m.peer, c.signer).PullToEnd(ctx)
+}

@@ -1,0 +1,292 @@
+package spaces
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/recovery"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
+)
+
+var errNoIndex = fmt.Errorf("%w: this device lacks that workspace; join it, or copy the document: p2pnode doc fork --private", workspace.ErrHeld)
+
+// Doc is a private document's part in a workspace, if it has any. It outlasts the document's eviction, and is safe for
+// concurrent use. Nil stands for a document of version 1 in the methods that look for a workspace.
+type Doc struct {
+	id       commit.ID
+	spaces   *Set
+	set      *stored.Set
+	station  *station.Station
+	stored   *stored.Doc
+	carrier  *carrier.Doc
+	mesh     *meshsync.Doc
+	members  *membersync.Doc
+	supplier *membership.Supplier
+
+	// The following change while the document is locked.
+	space      atomic.Pointer[space]          // nil for an unrelated document, and before the first load
+	settled    atomic.Pointer[workspace.Team] // the team whose members the document is known to have, or nil
+	granted    atomic.Bool                    // this device has a role
+	amendments int
+}
+
+// NewDoc builds the sync of a private document, which its workspace confines. For onRemoval, see [membersync.New].
+func (x *Set) NewDoc(c *carrier.Doc, onRemoval func(proof []block.Block)) *Doc {
+	d := &Doc{id: c.Stored().ID(), spaces: x, set: x.set, station: x.station, stored: c.Stored(), carrier: c}
+	d.members = membersync.New(c, x.mesh, d, onRemoval)
+	d.mesh = d.members.Mesh()
+	d.supplier = membership.NewSupplier(d.members)
+	return d
+}
+
+// ID returns the document's ID.
+func (d *Doc) ID() commit.ID { return d.id }
+
+// Stored returns the document.
+func (d *Doc) Stored() *stored.Doc { return d.stored }
+
+// Members returns its sync.
+func (d *Doc) Members() *membersync.Doc { return d.members }
+
+// Supplier returns the supplier of its keys.
+func (d *Doc) Supplier() *membership.Supplier { return d.supplier }
+
+// spaceState is the part of a loaded document that concerns its workspace.
+type spaceState struct {
+	kind    workspace.Kind
+	noted   bool   // NotePlace has seen the state
+	end     uint64 // of the log at that time
+	begun   bool   // it had its first commit then
+	review  *workspace.Review
+	listing *workspace.Listing
+}
+
+// related returns the workspace of which the document is the index or a part, or nil.
+func (d *Doc) related() *Workspace {
+	if d == nil {
+		return nil
+	}
+	return d.space.Load().workspace()
+}
+
+// Indexed returns the workspace whose index the document is, or nil.
+func (d *Doc) Indexed() *Workspace {
+	if w := d.related(); w != nil && w.index == d {
+		return w
+	}
+	return nil
+}
+
+// Workspace returns the workspace to which an opened document belongs, or nil.
+func (d *Doc) Workspace() *Workspace {
+	if w := d.related(); w != nil && w.index != d {
+		return w
+	}
+	return nil
+}
+
+// Shuns reports whether the document belongs to a workspace of which a device is no member.
+func (d *Doc) Shuns(device commit.Author) bool {
+	w := d.Workspace()
+	return w != nil && !w.space.admits(device)
+}
+
+// NotePlace hears of a state that was just loaded or written, before any peer does. mu is held.
+func (d *Doc) NotePlace(s *stored.State, amended bool) {
+	in := inSpace(s)
+	in.begun = s.Core.AmendmentCount() > 0
+	grown := in.noted && in.end != s.Tip.End
+	if !in.noted {
+		s.Core.Hold(func() error { return d.hold(s) })
+	}
+	in.noted, in.end = true, s.Tip.End
+
+	if amended {
+		var key workspace.Key
+		in.kind, key = workspace.Of(s.Core)
+		if in.kind == workspace.Index {
+			s.Reserved = workspace.Keys()
+		}
+		if n := s.Core.AmendmentCount(); n != d.amendments {
+			d.noteAmendments(s, key)
+			d.amendments = n
+		}
+	}
+
+	sp := d.space.Load()
+	if sp == nil || !grown {
+		return
+	}
+	sp.announce(d.id)
+	if in.kind == workspace.Index {
+		in.listing = nil
+		d.spaces.Wake()
+	} else if d.settled.Load() != sp.team.Load() { // a revocation may have waited for these commits
+		notify.Send(d.spaces.tend)
+	}
+}
+
+func (d *Doc) noteAmendments(s *stored.State, key workspace.Key) {
+	switch inSpace(s).kind {
+	case workspace.Index:
+		d.noteTeam(workspace.TeamOf(s.Core), key)
+	case workspace.Document:
+		d.granted.Store(s.Core.Role(d.set.Author) > commit.None)
+		d.settled.Store(nil)
+		sp := d.spaces.enter(key, func(sp *space) { sp.docs[d.id] = d })
+		if d.space.Swap(sp) == nil {
+			d.mesh.Restrict(sp.admits)
+		} else {
+			sp.prolong()
+		}
+		d.spaces.Wake()
+	}
+}
+
+// noteTeam publishes the new members of an index. When it returns, no document serves a removed device any more.
+func (d *Doc) noteTeam(team *workspace.Team, key workspace.Key) {
+	sp := d.spaces.enter(key, func(sp *space) {
+		sp.team.Store(team)
+		sp.handle.Store(&Workspace{d, sp})
+		switch by, revokes := team.LastChange(); {
+		case by != d.set.Author:
+			sp.due = deferredTime()
+		case revokes:
+			sp.due = time.Time{}
+		default:
+			sp.due = time.Now().Add(headStart)
+		}
+	})
+	for _, doc := range sp.all() {
+		doc.mesh.Restrict(sp.admits)
+		d.set.Store.NoteMembers(doc.id)
+	}
+	d.spaces.Wake()
+
+	if d.space.Swap(sp) == nil {
+		d.set.Spawn(func() {
+			if err := d.set.Store.SetWorkspace(context.Background(), d.id); err != nil {
+				d.set.Log.Info("record workspace", "doc", d.id, "err", err)
+			}
+		})
+	}
+}
+
+// hold returns why the document must neither be edited nor hand out keys now, or nil. mu is held.
+func (d *Doc) hold(s *stored.State) error {
+	kind := inSpace(s).kind
+	if !inSpace(s).begun { // its first commits are being applied
+		kind, _ = workspace.Of(s.Core)
+	}
+	if kind != workspace.Document {
+		return nil
+	}
+	w := d.Workspace()
+	if w == nil {
+		return errNoIndex
+	}
+	return reviewBy(s, w.Team()).Hold(d.set.Author)
+}
+
+func reviewBy(s *stored.State, team *workspace.Team) *workspace.Review {
+	if !inSpace(s).review.IsOf(team, s.Core) {
+		inSpace(s).review = team.Review(s.Core)
+	}
+	return inSpace(s).review
+}
+
+// WhenReleased runs an edit. If the document is held, it fetches or makes the amendments that it lacks, as far as that is
+// possible at once, and runs the edit again.
+func WhenReleased[T any](ctx context.Context, d *Doc, edit func() (T, error)) (T, error) {
+	v, err := edit()
+	if !errors.Is(err, workspace.ErrHeld) || d == nil {
+		return v, err
+	}
+	if held := d.stored.Use(ctx, d.hold); held == nil { // it was released meanwhile
+		return edit()
+	}
+
+	d.spaces.findIndexes(ctx)
+	w := d.Workspace()
+	if w == nil {
+		return v, err
+	}
+	w.index.members.PullBriefly(ctx)
+	d.members.PullBriefly(ctx)
+	w.TendNow(ctx, d)
+	return edit()
+}
+
+// TendFor amends the document ahead of the others, since a member of its workspace is asking for it.
+func (d *Doc) TendFor(ctx context.Context, client commit.Author) {
+	w := d.Workspace()
+	if w == nil || !w.space.admits(client) {
+		return
+	}
+	if w.space.deferral() == 0 || !d.mesh.Circle().Has(client) {
+		w.TendNow(ctx, d)
+	}
+}
+
+// inSpace returns the part of a loaded document that concerns its workspace.
+func inSpace(s *stored.State) *spaceState {
+	if s.Cache == nil {
+		s.Cache = new(spaceState)
+	}
+	return s.Cache.(*spaceState)
+}
+
+// AnnounceRemoval tells the watchers of an index that this device was removed from it.
+func (d *Doc) AnnounceRemoval() {
+	if w := d.Indexed(); w != nil {
+		w.space.announce(d.id)
+	}
+}
+
+// HasRemoved reports whether a member has proven this device's removal from the document's workspace.
+func (d *Doc) HasRemoved() bool {
+	w := d.Workspace()
+	return w != nil && w.index.stored.CheckRemoved() != nil
+}
+
+// Recovery returns the document as its recovery key acts on it.
+func (d *Doc) Recovery() *recovery.Doc { return recovery.Of(d.members, d.hold) }
+
+// IsPage reports whether a loaded document belongs to a workspace, be its index here or not.
+func (d *Doc) IsPage() bool { return d.space.Load() != nil && d.Indexed() == nil }
+
+// HasDocs reports whether the document is the index of a workspace with documents on this device. A damaged index has
+// none, so that it can be forgotten and joined again.
+func (d *Doc) HasDocs(ctx context.Context) bool {
+	w := d.Indexed()
+	if w == nil {
+		return false
+	}
+	l, err := w.listing(ctx)
+	return err == nil && len(w.Present(ctx, l)) > 0
+}
+
+// FindWorkspace is Workspace for a document that may not have been loaded yet. It loads only a compacted one.
+func (d *Doc) FindWorkspace(ctx context.Context) *Workspace {
+	if d == nil || len(d.spaces.joined()) == 0 || d.related() != nil {
+		return d.Workspace()
+	}
+	first, err := d.set.Store.Block(ctx, d.id)
+	if err != nil {
+		_ = d.stored.Touch(ctx) // a damaged document has reported itself
+		return d.Workspace()
+	}
+	return d.spaces.Named(d.id, first)
+}

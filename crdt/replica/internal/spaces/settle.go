@@ -1,0 +1,262 @@
+package spaces
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/recovery"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
+)
+
+// TendsMax is how many documents are amended at once, so that their writes share the disk's syncs.
+const TendsMax = 16
+
+// Need is what a document lacks to have the members of its workspace.
+// replica.Need documents it.
+type Need string
+
+// The needs.
+const (
+	NeedFetch   Need = "fetch"                     // the document is not on this device, or is damaged
+	NeedIndex        = Need(workspace.NeedIndex)   // this device lacks a change of members that the document has
+	NeedManager      = Need(workspace.NeedManager) // a manager must amend it, and have the removed member's last edits
+	NeedOwner        = Need(workspace.NeedOwner)   // the same for an owner
+	NeedKey          = Need(workspace.NeedKey)     // a removed or demoted member owns it: see SettleOptions.Key
+	NeedCopy    Need = "copy"                      // its entry is void, and this device may not list it: fork it, and forget it
+	NeedWork    Need = "work"                      // it is among Removal.Unfetched; only Remove reports that
+)
+
+// PendingDoc is a document whose members may differ from those of its workspace.
+// replica.PendingDoc documents it.
+type PendingDoc struct {
+	Entry
+	Need Need
+}
+
+// Pending returns the documents that a change of members has not reached on this device, sorted.
+func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) {
+	err = w.Call(ctx, "check", func(ctx context.Context, l *workspace.Listing) error {
+		me, _ := w.Team().Members.Find(w.index.set.Author)
+		isReader := me.Role == commit.Read && !me.Keeper
+		for _, d := range w.Present(ctx, l) {
+			need, _, err := w.inspect(ctx, d, w.actor(ctx, l))
+			if err != nil {
+				need = NeedFetch
+			}
+			if need == NeedKey && isReader && !l.Has(d.id) { // no owner will hear of it
+				need = NeedCopy
+			}
+			if need != "" {
+				list = append(list, PendingDoc{entryOf(l, d.id), need})
+			}
+		}
+		for id := range l.Names {
+			if w.space.doc(id) == nil && !w.space.isForeign(id) {
+				list = append(list, PendingDoc{entryOf(l, id), NeedFetch})
+			}
+		}
+		return cmp.Or(ctx.Err(), w.index.stored.CheckRemoved())
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(list, func(a, b PendingDoc) int { return a.Compare(b.Entry) })
+	return list, nil
+}
+
+// VoidRemovals returns the members that this device has removed or demoted in vain, as when another manager has promoted
+// one at the same time.
+func (w *Workspace) VoidRemovals(ctx context.Context) (members []crdt.Device, err error) {
+	err = w.Call(ctx, "check", func(context.Context, *workspace.Listing) error {
+		members = w.Team().VoidRemovals(w.index.set.Author)
+		return nil
+	})
+	return members, err
+}
+
+// SettleOptions configure [Workspace.Settle].
+// replica.SettleOptions documents it.
+type SettleOptions struct {
+	Key   ed25519.PrivateKey
+	Force bool
+}
+
+// Settle catches up with the connected members, gives all documents the members of the workspace as far as this device
+// can, and returns [Workspace.Pending].
+func (w *Workspace) Settle(ctx context.Context, o SettleOptions) ([]PendingDoc, error) {
+	how := ReportedOnly
+	if o.Key != nil { // after a recovery, no member's copies name this device
+		how = UnreportedToo
+	}
+	unfetched, err := w.settle(ctx, o, how)
+	if err != nil {
+		return nil, err
+	}
+	return w.PendingWith(ctx, unfetched, NeedFetch)
+}
+
+func (w *Workspace) settle(ctx context.Context, o SettleOptions, how Depth) (unfetched []Entry, err error) {
+	err = w.Call(ctx, "settle", func(ctx context.Context, _ *workspace.Listing) (err error) {
+		if err := w.CheckKey(o.Key); err != nil {
+			return err
+		}
+		c := w.index.spaces.NewCatchUp(how)
+		defer c.End()
+		c.signer = o.Key
+
+		if err := c.FetchRoots(ctx, w.index); err != nil {
+			return err
+		}
+		if unfetched, err = c.FetchDocs(ctx, w); err != nil {
+			return err
+		}
+		if c.Unfetched(w.index.id) {
+			unfetched = append(unfetched, Entry{w.index.id, w.index.stored.Name()})
+		}
+		return w.TendAll(ctx, o)
+	})
+	return unfetched, err
+}
+
+// PendingWith returns Pending with further documents that have one need.
+func (w *Workspace) PendingWith(ctx context.Context, docs []Entry, need Need) ([]PendingDoc, error) {
+	list, err := w.Pending(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range docs {
+		list = append(list, PendingDoc{d, need})
+	}
+	slices.SortStableFunc(list, func(a, b PendingDoc) int { return a.Compare(b.Entry) })
+	return slices.Compact(list), nil
+}
+
+// CheckKey refuses a recovery key that this device cannot use. Nil passes.
+func (w *Workspace) CheckKey(key ed25519.PrivateKey) error {
+	switch team := w.Team(); {
+	case key == nil:
+	case commit.AuthorOf(key) != team.Recovery.Device:
+		return fmt.Errorf("%w: it belongs to another workspace", recovery.ErrRecoveryKey)
+	case team.Role(w.index.set.Author) < commit.Owner:
+		return fmt.Errorf("only an owner's device uses the recovery key; to replace a lost one, recover the workspace: %w", crdt.ErrRole)
+	}
+	return nil
+}
+
+// actor returns this device without the recovery key.
+func (w *Workspace) actor(ctx context.Context, l *workspace.Listing) workspace.Actor {
+	dropped := func(doc, id commit.ID) bool {
+		has, _ := w.index.set.Dropped.Has(ctx, doc, []commit.ID{id}) // after an error the document stays pending
+		return has
+	}
+	return workspace.Actor{Device: w.index.set.Author, Signer: w.index.set.Author, Listing: l, Dropped: dropped}
+}
+
+// inspect returns what a document needs, and whether the actor has an amendment for it. It loads no settled document.
+func (w *Workspace) inspect(ctx context.Context, d *Doc, by workspace.Actor) (need Need, amends bool, err error) {
+	if d.settled.Load() == w.Team() {
+		return "", false, nil
+	}
+	turn, err := d.stored.TakeTurn(ctx) // only amendments on disk complete a removal
+	if err != nil {
+		return "", false, err
+	}
+	defer turn.End()
+	err = turn.Use(ctx, func(s *stored.State) error {
+		team := w.Team()
+		review := reviewBy(s, team)
+		need = Need(review.Need())
+		_, amends = review.Next(s.Core, by)
+		if need == "" && !amends {
+			d.settled.Store(team)
+		}
+		d.supplier.SupplySoon(s) // the team's change may have ended a hold
+		return nil
+	})
+	return need, amends, err
+}
+
+// tend gives a document the members of the workspace, as far as this device and the options can. It starts no epoch:
+// the next edit does, and most documents get none before the next change.
+func (w *Workspace) tend(ctx context.Context, d *Doc, o SettleOptions) error {
+	// The team is read first, since the listing must have the work that its removals keep.
+	team := w.Team()
+	if d.settled.Load() == team {
+		return nil
+	}
+	l, err := w.listing(ctx)
+	if err != nil {
+		return err
+	}
+	by := w.actor(ctx, l)
+	by.Force = o.Force
+	follow := func(m *membership.Amending) error {
+		if team != w.Team() { // the next pass has the new one
+			return nil
+		}
+		return team.Follow(m.Core, by, m.Emit)
+	}
+
+	_, amends, err := w.inspect(ctx, d, by)
+	if amends {
+		_, err = membership.Change(ctx, d.stored, follow)
+	}
+	if errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrLocked) { // Pending lists it
+		err = nil
+	}
+	if err != nil || o.Key == nil {
+		return err
+	}
+
+	by.Signer = team.Recovery.Device
+	if _, amends, err := w.inspect(ctx, d, by); !amends {
+		return err
+	}
+	return d.Recovery().CommitAs(ctx, o.Key, func(m *membership.Amending) error { return cmp.Or(follow(m), m.Supply()) })
+}
+
+// TendNow is tend for a caller that goes on in any case.
+func (w *Workspace) TendNow(ctx context.Context, d *Doc) {
+	if err := w.tend(ctx, d, SettleOptions{}); err != nil {
+		d.set.Log.Debug("give a document the members of its workspace", "doc", d.id, "err", err)
+	}
+}
+
+// TendAll tends the documents that are here.
+func (w *Workspace) TendAll(ctx context.Context, o SettleOptions) error {
+	l, err := w.listing(ctx)
+	if err != nil {
+		return err
+	}
+	team := w.Team()
+	docs := slices.DeleteFunc(w.Present(ctx, l), func(d *Doc) bool { return d.settled.Load() == team })
+	return Each(ctx, docs, TendsMax, func(d *Doc) error {
+		if err := w.tend(ctx, d, o); !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrUnknown) { // Pending lists those
+			return err
+		}
+		return nil
+	})
+}
+
+// Each calls f for all items, several at once, until ctx ends. It returns the first error, which stops no other call.
+func Each[T any](ctx context.Context, items []T, limit int, f func(T) error) error {
+	var calls errgroup.Group
+	calls.SetLimit(limit)
+	for _, item := range items {
+		if ctx.Err() == nil {
+			calls.Go(func() error { return f(item) })
+		}
+	}
+	return cmp.Or(calls.Wait(), ctx.Err())
+}

@@ -1,0 +1,350 @@
+package spaces
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
+	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+)
+
+// Workspace is a set of private documents with the same members, keepers and recovery key: those of one more document,
+// its [Workspace.Index].
+// replica.Workspace documents it.
+type Workspace struct {
+	index *Doc
+	space *space
+}
+
+// Call runs f with the listing as a call that Close cancels, and names the action in its error.
+func (w *Workspace) Call(ctx context.Context, action string, f func(context.Context, *workspace.Listing) error) error {
+	if w == nil { // that of a zero replica.Workspace
+		return lifetime.ErrZero
+	}
+	index := w.index
+	err := index.stored.WhileOpen(ctx, func(ctx context.Context) error {
+		l, err := w.listing(ctx)
+		if err := cmp.Or(ctx.Err(), err); err != nil {
+			return err
+		}
+		return f(ctx, l)
+	})
+	if err != nil {
+		return fmt.Errorf("%s workspace %s: %w", ticket.Document.Hide(action), cmp.Or(index.stored.Name(), index.id.String()), err)
+	}
+	return nil
+}
+
+// listing returns the content of the index.
+func (w *Workspace) listing(ctx context.Context) (*workspace.Listing, error) {
+	return stored.Query(ctx, w.index.stored, listingOf)
+}
+
+func listingOf(s *stored.State) *workspace.Listing {
+	if inSpace(s).listing == nil {
+		inSpace(s).listing = workspace.ListingOf(s.Core)
+	}
+	return inSpace(s).listing
+}
+
+// Entry names a document of a workspace.
+// replica.Entry documents it.
+type Entry struct {
+	ID   commit.ID
+	Name string // the same for all members; may be ""
+}
+
+// entryOf drops a name that Create would refuse, since any writer can enter one.
+func entryOf(l *workspace.Listing, id commit.ID) Entry {
+	if name := l.Names[id]; stored.CheckName(name) == nil {
+		return Entry{id, name}
+	}
+	return Entry{ID: id}
+}
+
+// Compare orders entries by name and ID.
+func (a Entry) Compare(b Entry) int {
+	return cmp.Or(cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID))
+}
+
+// Docs returns the workspace's documents, sorted by name and ID.
+func (w *Workspace) Docs(ctx context.Context) (list []Entry, err error) {
+	err = w.Call(ctx, "list", func(_ context.Context, l *workspace.Listing) error {
+		for id := range l.Names {
+			if !w.space.isForeign(id) {
+				list = append(list, entryOf(l, id))
+			}
+		}
+		return nil
+	})
+	slices.SortFunc(list, Entry.Compare)
+	return list, err
+}
+
+// Create adds a document, which all members get.
+func (w *Workspace) Create(ctx context.Context, name string) (d *Doc, err error) {
+	err = w.withName(ctx, fmt.Sprintf("create %q in", name), name, func(ctx context.Context, _ *workspace.Listing) error {
+		blocks, head, err := w.Team().Create(w.index.set.Key, uint64(time.Now().UnixMilli()))
+		if err != nil {
+			return err
+		}
+
+		// The document is stored first, since an entry without one would keep every removal incomplete.
+		id, _ := commit.IDOf(blocks[0].Cid())
+		if d, err = w.index.spaces.docs.Create(ctx, id, store.History{Private: true, Blocks: blocks, Heads: []crdt.Head{head}}); err != nil {
+			return err
+		}
+		ctx = context.WithoutCancel(ctx)
+		if err := w.list(ctx, id, name); err != nil {
+			return errors.Join(err, w.index.spaces.docs.Forget(ctx, d))
+		}
+		defer w.space.announce(id)
+		return d.stored.Touch(ctx)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// Rename gives a document, given by its name or ID, another name for all members.
+func (w *Workspace) Rename(ctx context.Context, nameOrID, name string) error {
+	return w.withName(ctx, fmt.Sprintf("rename %q in", nameOrID), name, func(ctx context.Context, l *workspace.Listing) error {
+		if name == "" {
+			return fmt.Errorf("the new name is empty: %w", store.ErrName)
+		}
+		id, err := w.resolve(l, nameOrID)
+		if err != nil {
+			return err
+		}
+		return w.list(ctx, id, name)
+	})
+}
+
+// withName is call for an f that gives a document a name, which is valid and stays free meanwhile.
+func (w *Workspace) withName(ctx context.Context, action, name string, f func(context.Context, *workspace.Listing) error) error {
+	return w.Call(ctx, action, func(ctx context.Context, _ *workspace.Listing) error {
+		if err := w.space.naming.Take(ctx); err != nil {
+			return err
+		}
+		defer w.space.naming.Unlock()
+		l, err := w.listing(ctx)
+		if err := cmp.Or(err, stored.CheckName(name), w.index.stored.CheckRemoved()); err != nil {
+			return err
+		}
+		if !utf8.ValidString(name) {
+			return fmt.Errorf("the name is not UTF-8: %w", store.ErrName)
+		}
+		if other, err := w.resolve(l, name); err == nil {
+			return fmt.Errorf("another document, %s, has that name: %w", other, store.ErrName)
+		}
+		return f(ctx, l)
+	})
+}
+
+func (w *Workspace) list(ctx context.Context, id commit.ID, name string) error {
+	return w.EditIndex(ctx, func(tx *crdt.Tx) { workspace.List(tx, id, name) })
+}
+
+// EditIndex makes an edit that state.AsUser would refuse.
+func (w *Workspace) EditIndex(ctx context.Context, f func(*crdt.Tx)) error {
+	_, err := w.index.stored.Edit(ctx, "", func(s *stored.State) error {
+		return s.Core.Transact(func(tx *crdt.Tx) error { f(tx); return nil })
+	})
+	return err
+}
+
+// resolve returns the document with a name or ID, or ErrUnknown.
+func (w *Workspace) resolve(l *workspace.Listing, nameOrID string) (commit.ID, error) {
+	var ids []commit.ID
+	if id, notID := stored.ParseID(nameOrID); notID != nil {
+		ids = l.Named(nameOrID)
+	} else if l.Has(id) || w.space.doc(id) != nil {
+		ids = append(ids, id)
+	}
+	ids = slices.DeleteFunc(ids, w.space.isForeign)
+	if len(ids) == 0 {
+		return commit.ID{}, store.ErrUnknown
+	}
+	return ids[0], nil
+}
+
+// Open returns a document by its name or ID, and fetches it if need be.
+func (w *Workspace) Open(ctx context.Context, nameOrID string) (d *stored.Doc, err error) {
+	err = w.Call(ctx, fmt.Sprintf("open %q in", nameOrID), func(ctx context.Context, l *workspace.Listing) error {
+		id, err := w.resolve(l, nameOrID)
+		if err != nil { // a link to a document may arrive before its entry
+			id, err = w.resolveAfterSync(ctx, nameOrID)
+		}
+		if err == nil {
+			d, err = w.await(ctx, id)
+		}
+		return err
+	})
+	return d, err
+}
+
+// resolveAfterSync is resolve with the list of the members that can be reached.
+func (w *Workspace) resolveAfterSync(ctx context.Context, nameOrID string) (commit.ID, error) {
+	synced := w.index.members.SyncBriefly(ctx)
+	l, err := w.listing(ctx)
+	if err := cmp.Or(ctx.Err(), err); err != nil {
+		return commit.ID{}, err
+	}
+	id, err := w.resolve(l, nameOrID)
+	if err == nil || synced {
+		return id, err
+	}
+
+	cause := stream.ErrUnreachable
+	if !w.index.station.Online() {
+		cause = netswitch.ErrOffline
+	}
+	return id, fmt.Errorf("%w, but the list may be old: %w", err, cause)
+}
+
+// Unlist gives up a document that is listed but not here, as when only a removed member had it.
+func (w *Workspace) Unlist(ctx context.Context, nameOrID string) error {
+	return w.Call(ctx, fmt.Sprintf("unlist %q in", nameOrID), func(ctx context.Context, l *workspace.Listing) error {
+		id, err := w.resolve(l, nameOrID)
+		if err != nil {
+			return err
+		}
+		if w.local(ctx, id) != nil {
+			return fmt.Errorf("this device has the document, and only a lost one can be unlisted: %w", store.ErrName)
+		}
+		return w.EditIndex(ctx, func(tx *crdt.Tx) { workspace.Unlist(tx, id) })
+	})
+}
+
+// Watch yields each document that arrives or gets commits, until ctx ends.
+func (w *Workspace) Watch(ctx context.Context) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		wake := w.space.subscribe(w.index.id)
+		defer w.space.unsubscribe(wake)
+		for {
+			changed := w.space.changes(wake)
+			l, err := w.listing(ctx)
+			if ctx.Err() != nil {
+				return
+			}
+			if err != nil {
+				yield(Entry{}, fmt.Errorf("watch workspace %s: %w", w.index.id, err))
+				return
+			}
+			for _, id := range changed {
+				if !yield(entryOf(l, id), nil) {
+					return
+				}
+			}
+
+			select {
+			case <-wake:
+			case <-ctx.Done():
+			case <-w.index.stored.Gone():
+			case <-w.index.set.Closed():
+			}
+		}
+	}
+}
+
+// Forget deletes the workspace and its documents from this device, as [Replica.Forget] does.
+func (w *Workspace) Forget(ctx context.Context) error {
+	return w.Call(ctx, "forget", func(ctx context.Context, l *workspace.Listing) error {
+		if err := w.space.fetching.Take(ctx); err != nil {
+			return err
+		}
+		defer w.space.fetching.Unlock()
+
+		// The index goes last, so that an interrupted call can be repeated.
+		if err := Each(ctx, w.Present(ctx, l), TendsMax, func(d *Doc) error { return w.index.spaces.docs.Forget(ctx, d) }); err != nil {
+			return err
+		}
+		return w.index.spaces.docs.Forget(ctx, w.index)
+	})
+}
+
+// Present returns the workspace's documents on this device, listed or not.
+func (w *Workspace) Present(ctx context.Context, l *workspace.Listing) []*Doc {
+	for id := range l.Names {
+		w.local(ctx, id)
+	}
+	w.loadUnlisted(ctx)
+	return w.space.all()
+}
+
+// loadUnlisted loads the stored documents that only their labels tie to the workspace. It searches once, since a
+// document that arrives later is loaded on arrival.
+func (w *Workspace) loadUnlisted(ctx context.Context) {
+	if w.space.searched.Load() {
+		return
+	}
+	for _, d := range w.index.spaces.docs.List() {
+		if d.related() == nil && d.FindWorkspace(ctx) != nil {
+			_ = d.stored.Touch(ctx) // a damaged document has reported itself
+		}
+	}
+	w.space.searched.Store(ctx.Err() == nil)
+}
+
+// local returns a document if it is here and belongs to the workspace. It loads one that has not shown its label yet.
+func (w *Workspace) local(ctx context.Context, id commit.ID) *Doc {
+	if d := w.space.doc(id); d != nil || w.space.isForeign(id) {
+		return d
+	}
+	if d := w.index.spaces.docs.Lookup(id); d != nil {
+		begun, _ := stored.Query(ctx, d, func(s *stored.State) bool { return s.Tip.End > 0 }) // a damaged one counts as missing
+		if begun && w.space.doc(id) == nil && !d.Forgotten() {
+			w.space.setForeign(id)
+		}
+	}
+	return w.space.doc(id)
+}
+
+// Index returns the document whose members the others follow.
+func (w *Workspace) Index() *Doc { return w.index }
+
+// Team returns the members, as the index on disk has them.
+func (w *Workspace) Team() *workspace.Team { return w.space.team.Load() }
+
+// Entered returns the documents that have been loaded since the start. See also Present.
+func (w *Workspace) Entered() []*Doc { return w.space.all() }
+
+// NoteNew spares a workspace that was just created the search for its documents, since none can be stored yet.
+func (w *Workspace) NoteNew() { w.space.searched.Store(true) }
+
+// ResolveHere returns the ID of a document that is on this device.
+func (w *Workspace) ResolveHere(ctx context.Context, nameOrID string) (commit.ID, error) {
+	l, err := w.listing(ctx)
+	if err != nil {
+		return commit.ID{}, err
+	}
+	id, err := w.resolve(l, nameOrID)
+	if err == nil && w.local(ctx, id) == nil { // a forged entry must not lead to another document
+		return id, store.ErrUnknown
+	}
+	return id, err
+}
+
+// NamesOf lists documents for a message.
+func NamesOf(docs []Entry) string {
+	var names []string
+	for _, d := range docs {
+		names = append(names, cmp.Or(d.Name, d.ID.String()))
+	}
+	return strings.Join(names, ", ")
+}
