@@ -143,3 +143,18 @@ func TestAuthorsOutlastRemovalAndRestartButNotCompaction(t *testing.T) {
 	update(ctx, d, func(b *Board) { check(b.Notes.Delete(0, 1)) })
 	same(t, authors()[2].Device, ann.Device())
 }
+
+func TestProposedCompactionKeepsAuthors(t *testing.T) {
+	ctx := patient(t)
+	p, id := newAuthors(t)
+	for range 16 {
+		update(ctx, p.bob, func(b *Board) { b.Votes++ })
+	}
+	update(ctx, p.bob, func(b *Board) { check(b.Cards.Delete(app.ID(id))) })
+	p.changedBy("bob")
+
+	_, err := p.ann.Replica().Compact(ctx)
+	check(err)
+	p.changedBy("bob")
+	p.changedBy("bob", "Cards")
+}

@@ -45,6 +45,10 @@ func (r *removals) add(d *core.Doc, n int) error {
 	if err != nil {
 		return err
 	}
+	if hidden, err := d.IsHousekeeping(n, ops); hidden || err != nil {
+		return err
+	}
+
 	removed := make(map[int]bool)
 	for op := range ops.All() {
 		if op.Code == commit.OpClear || op.Code == commit.OpRemove {

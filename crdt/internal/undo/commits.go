@@ -14,23 +14,6 @@ func (u *Undoer) IsOwnUndo(n int) bool {
 	return len(u.doc.History.Undos[n]) > 0 && u.doc.History.AuthorOf(n) == u.doc.Author
 }
 
-// isUpkeep reports whether a commit has edits that no user has made: see [edit.Editor.Upkeep].
-func (u *Undoer) isUpkeep(n int) bool {
-	h := u.doc.History
-	undone := h.Undos[n]
-	if len(undone) != 1 {
-		return false
-	}
-	for slices.Equal(h.Undos[n], undone) {
-		n = h.Graph.Parents(nil, n)[0]
-	}
-	if n != undone[0] {
-		return false
-	}
-	edits, err := u.doc.Edited(n)
-	return err == nil && !edits
-}
-
 // firstOfTransaction returns the index of the commit that begins the transaction of mine[i], among the author's commits.
 func (u *Undoer) firstOfTransaction(mine []int, i int) (int, error) {
 	for ; i > 0 && mine[i-1] > 0; i-- {

@@ -42,7 +42,7 @@ func (r *reverting) isHollow(live []state.Name, late, undos []int) bool {
 		return t.Covers(path)
 	}
 	shown := []int{o.WrittenBy(h)}
-	sawErasure := func(n int) bool { return r.isUpkeep(n) && h.Graph.Contains(shown, n) && writes(n, live[:len(live)-1]) }
+	sawErasure := func(n int) bool { return r.doc.IsUpkeep(n) && h.Graph.Contains(shown, n) && writes(n, live[:len(live)-1]) }
 	for _, undo := range slices.Backward(undos) {
 		if writes(undo, live) {
 			return r.IsOwnUndo(undo) && slices.ContainsFunc(late, sawErasure)
@@ -61,7 +61,7 @@ func (u *Undoer) showsOwnUndo(path []state.Name) bool {
 func (r *reverting) touchCrossed(late, undos, skipped []int) {
 	var theirs state.WriteSet
 	for _, n := range late {
-		if !r.isUpkeep(n) { // or two authors could correct each other for ever
+		if !r.doc.IsUpkeep(n) { // or two authors could correct each other for ever
 			r.touch(&theirs, n)
 		}
 	}
@@ -70,7 +70,7 @@ func (r *reverting) touchCrossed(late, undos, skipped []int) {
 	// it. A text or list into which that undo has inserted copies is collected in copied.
 	copied := make(map[*state.Object][]int)
 	for _, undo := range undos {
-		own, upkeep := r.IsOwnUndo(undo), r.isUpkeep(undo)
+		own, upkeep := r.IsOwnUndo(undo), r.doc.IsUpkeep(undo)
 		for path, op := range r.Edits(undo) {
 			if own && op.Code == commit.OpInsert {
 				r.touchMarksOf(path, &theirs)

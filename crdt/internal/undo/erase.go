@@ -46,7 +46,7 @@ func (u *Undoer) eraseMarks(tx *edit.Tx, at *edit.Path, m *state.Object) {
 // item's live key.
 func (r *reverting) touchErased(commits []int, wanted func(live []state.Name) bool) {
 	for _, n := range commits {
-		if !r.isUpkeep(n) {
+		if !r.doc.IsUpkeep(n) {
 			continue
 		}
 		for path, op := range r.Edits(n) {

@@ -83,7 +83,7 @@ func (r *reverting) marksAfter(tx *edit.Tx, p *edit.Path) []anchor.Write {
 			return slices.ContainsFunc(undos, func(undo int) bool { return h.Graph.Contains([]int{n}, undo) })
 		},
 		IsUndo:       func(n int) bool { return n >= r.First && len(h.Undos[n]) > 0 },
-		IsCorrection: r.isUpkeep,
+		IsCorrection: r.doc.IsUpkeep,
 	})
 }
 

@@ -99,7 +99,7 @@ func (u *Undoer) transitionFor(targets []int) *transition {
 	undone := u.undoneWith(targets)
 	later := u.undoneAfter(targets[0], undone, targets)
 	from, to := later, slices.Concat(later, targets)
-	outdates := func(n int) bool { return n < targets[0] || u.isUpkeep(n) }
+	outdates := func(n int) bool { return n < targets[0] || u.doc.IsUpkeep(n) }
 	if len(h.Undos[targets[0]]) > 0 && slices.ContainsFunc(later, outdates) {
 		// The undo or redo has reckoned with a commit that was undone since, or was corrected, so its edits are
 		// outdated. The user's edit behind it is turned on or off instead.

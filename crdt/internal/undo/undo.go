@@ -68,7 +68,7 @@ func (u *Undoer) Redo() error {
 			edits, err := u.doc.Edited(n)
 			return nil, edits && len(u.withoutMigrations(mine[i:i+1])) > 0, err
 		}
-		if undone[n] || u.isUpkeep(n) || slices.ContainsFunc(h.Undos[n], func(t int) bool { return h.Undos[t] != nil }) {
+		if undone[n] || u.doc.IsUpkeep(n) || slices.ContainsFunc(h.Undos[n], func(t int) bool { return h.Undos[t] != nil }) {
 			return nil, false, nil
 		}
 		// An Undo that needed several commits is redone as a whole.
