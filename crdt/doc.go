@@ -75,6 +75,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/cursor"
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
+	"github.com/p2pnode/p2pnode/crdt/internal/inspect"
 	"github.com/p2pnode/p2pnode/crdt/internal/migrate"
 	"github.com/p2pnode/p2pnode/crdt/internal/richtext"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
@@ -122,6 +123,7 @@ type Head struct {
 
 // Doc is one replica of a document. It is not safe for concurrent use.
 type Doc struct {
+	inspected
 	core        *core.Doc
 	editor      *edit.Editor
 	cursors     *cursor.Finder
@@ -131,9 +133,13 @@ type Doc struct {
 	corrections *correction.Corrector
 }
 
+// inspected keeps the embedded field unexported.
+type inspected = inspect.Handle
+
 // join puts the upper layers on a core.
 func join(c *core.Doc) *Doc {
 	d := &Doc{core: c, editor: edit.NewEditor(c), cursors: cursor.NewFinder(c), authors: blame.NewFinder(c)}
+	d.inspected = inspect.HandleOf(c)
 	d.texts = richtext.New(c, d.cursors)
 	d.undos = undo.New(c, d.editor, d.texts)
 	migrations := migrate.NewReviewer(c, d.texts)

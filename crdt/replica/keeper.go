@@ -84,14 +84,18 @@ func (k *docKeeping) current() []commit.Author {
 func (d *privateDoc) noteKeeping(s *stored.State) {
 	r := d.replica
 	kept := r.keeperServer.Measured(d.id, s.Tip)
-	amendments := s.Core.Amendments()
+	amendments := s.Core.AmendmentCount()
 	log := [2]uint64{s.Tip.First, s.Tip.End}
-	changed, amended := d.keeping.log != log, d.keeping.amendments != len(amendments)
-	d.keeping.log, d.keeping.amendments = log, len(amendments)
+	changed, amended := d.keeping.log != log, d.keeping.amendments != amendments
+	d.keeping.log, d.keeping.amendments = log, amendments
 	if kept && changed {
 		r.keeperServer.TendSoon(handle{d.Doc})
 	}
-	if !amended || len(keep.Addrs(amendments)) == 0 {
+	if !amended {
+		return
+	}
+	addrs := keep.Addrs(roster.Authority(s.Core))
+	if len(addrs) == 0 {
 		return
 	}
 	var keepers []commit.Author
@@ -105,7 +109,7 @@ func (d *privateDoc) noteKeeping(s *stored.State) {
 	case granted && len(r.keeperServer.Ledger().Policy().Owners) > 0:
 		r.keeperServer.TendSoon(handle{d.Doc}) // a restored document has no account yet
 	case !granted && !kept && s.Core.Role(r.author) > commit.None:
-		r.set.Spawn(func() { r.keeperClient.Record(handle{d.Doc}, amendments, d.keeping.current) })
+		r.set.Spawn(func() { r.keeperClient.Record(handle{d.Doc}, addrs, d.keeping.current) })
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Limits on the ancestors of an amendment. Amendments are never compacted, and each one has all of them evaluated again.
+// Limits on the ancestors of an amendment. Amendments are never compacted, and a concurrent one has all evaluated again.
 // Revocations are exempt, so that a full roster never protects a member.
 const (
 	// AmendmentsMax is the number of managers' amendments after which no further grant is accepted. Those of writers

@@ -52,11 +52,13 @@ type Entry struct {
 // Past returns the entry and its ancestors.
 func (e *Entry) Past() Set { return e.past }
 
-// Roster is the DAG of a document's amendments. They are numbered in order of arrival. The zero Roster is empty.
+// Roster is the DAG of a document's amendments. They are numbered in order of arrival. The zero Roster is empty. It is
+// not safe for concurrent use, since View keeps a cache.
 type Roster struct {
 	entries []*Entry
 	index   map[commit.ID]int
 	all     Set
+	latest  *View // of all amendments at the last call that asked for them, or nil
 }
 
 // Len returns the number of amendments.
@@ -76,7 +78,12 @@ func (r *Roster) Has(id commit.ID) bool {
 
 // Clone returns a roster that grows independently.
 func (r *Roster) Clone() *Roster {
-	return &Roster{entries: slices.Clone(r.entries), index: maps.Clone(r.index), all: r.all}
+	c := &Roster{entries: slices.Clone(r.entries), index: maps.Clone(r.index), all: r.all}
+	if r.latest != nil {
+		c.latest = new(*r.latest)
+		c.latest.roster = c
+	}
+	return c
 }
 
 // Past returns the amendments with these IDs and their ancestors. ok is false if one is unknown.

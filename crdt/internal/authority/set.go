@@ -29,7 +29,7 @@ func (s Set) Union(o Set) Set {
 	if len(s) < len(o) {
 		s, o = o, s
 	}
-	if o == "" || s == o {
+	if s.Covers(o) {
 		return s
 	}
 	b := []byte(s)
@@ -40,4 +40,14 @@ func (s Set) Union(o Set) Set {
 }
 
 // Covers reports whether s has all of o.
-func (s Set) Covers(o Set) bool { return s.Union(o) == s }
+func (s Set) Covers(o Set) bool {
+	if len(s) < len(o) {
+		return false
+	}
+	for i := range len(o) {
+		if o[i]&^s[i] != 0 {
+			return false
+		}
+	}
+	return true
+}

@@ -3,6 +3,7 @@ package authority
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -16,6 +17,7 @@ type View struct {
 	grants    map[commit.Author][]*grant // valid ones, the highest role first
 	effective Set
 	revokes   bool
+	members   []Member // sorted
 }
 
 // grant is a valid grant.
@@ -31,8 +33,23 @@ type target struct {
 	person commit.Person
 }
 
-// View evaluates a set of amendments that holds its ancestors, one role at a time from the top.
+// View returns the membership as of a set of amendments that holds its ancestors.
 func (r *Roster) View(s Set) *View {
+	if s != r.all {
+		return r.evaluate(s)
+	}
+	switch {
+	case r.latest != nil && r.latest.set == s:
+	case r.latest != nil && r.latest.isExtensible():
+		r.latest = r.latest.extend()
+	default:
+		r.latest = r.evaluate(s)
+	}
+	return r.latest
+}
+
+// evaluate applies the rules to a set of amendments, one role at a time from the top.
+func (r *Roster) evaluate(s Set) *View {
 	v := &View{roster: r, set: s, power: make([]commit.Role, len(r.entries)), grants: make(map[commit.Author][]*grant)}
 	var members []int
 	revocations := make(map[target][]int)
@@ -60,6 +77,7 @@ func (r *Roster) View(s Set) *View {
 			}
 		}
 	}
+	v.listMembers(slices.Collect(maps.Keys(v.grants)))
 	return v
 }
 
@@ -177,13 +195,15 @@ func (v *View) precedes(a, b *grant) bool {
 }
 
 // Members returns all devices that have a role, sorted.
-func (v *View) Members() []Member {
-	var list []Member
-	for device := range v.grants {
+func (v *View) Members() []Member { return slices.Clone(v.members) }
+
+// listMembers finds the members among some devices, which may repeat.
+func (v *View) listMembers(devices []commit.Author) {
+	for _, device := range devices {
 		if m, ok := v.Member(device); ok {
-			list = append(list, m)
+			v.members = append(v.members, m)
 		}
 	}
-	slices.SortFunc(list, func(a, b Member) int { return bytes.Compare(a.Card.Device[:], b.Card.Device[:]) })
-	return list
+	slices.SortFunc(v.members, func(a, b Member) int { return bytes.Compare(a.Card.Device[:], b.Card.Device[:]) })
+	v.members = slices.Compact(v.members)
 }

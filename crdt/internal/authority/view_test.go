@@ -2,6 +2,7 @@ package authority_test
 
 import (
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -204,6 +205,39 @@ func TestNoGrantExceedsItsAuthorsRole(t *testing.T) {
 		}
 		if h.View(h.All()).Role(recovery.author()) != commit.Recovery {
 			t.Fatalf("seed %d: the recovery key has lost its role", seed)
+		}
+	}
+}
+
+// A roster that is asked after each amendment extends its last view. One that is asked once evaluates them all.
+func TestExtendedViewEqualsAFreshOne(t *testing.T) {
+	facts := func(r *authority.Roster) (list []any) {
+		v := r.View(r.All())
+		for i := range r.Len() {
+			list = append(list, v.Power(i))
+		}
+		for d := range guest2 + 1 {
+			list = append(list, v.Role(d.author()), v.Person(d.author()), v.CutOff(d.author()))
+			for missed := range r.Len() {
+				list = append(list, v.Keeps(d.author(), func(i int) bool { return i != missed }))
+			}
+		}
+		return append(list, v.Members(), v.Effective(), v.Revokes())
+	}
+
+	for seed := range uint64(100) {
+		h := randomHistory(t, rand.New(rand.NewPCG(seed, 2)))
+		for i := range h.Len() { // each is made again, after all others
+			if _, err := h.try(device(h.Entry(i).Author[0]), *h.Entry(i).Amendment, h.Latest(h.All())...); err != nil {
+				continue
+			}
+			var fresh authority.Roster
+			for i := range h.Len() {
+				fresh.Add(*h.Entry(i))
+			}
+			if got, want := facts(&h.Roster), facts(&fresh); !reflect.DeepEqual(got, want) {
+				t.Fatalf("seed %d, %d amendments: got %v, want %v", seed, h.Len(), got, want)
+			}
 		}
 	}
 }

@@ -70,11 +70,12 @@ func HadKeys(amendments []block.Block, device commit.Author) bool {
 const addrsMax = 16
 
 // Addrs returns the addresses of each device that verified amendments have ever made a keeper, the newest first.
-func Addrs(amendments []block.Block) map[commit.Author][]string {
+func Addrs(amendments *authority.Roster) map[commit.Author][]string {
 	var all map[commit.Author][]string
-	for _, b := range slices.Backward(amendments) {
-		for _, g := range amendmentOf(b).Grants {
-			if !g.Keeper {
+	for i := amendments.Len() - 1; i >= 0; i-- {
+		e := amendments.Entry(i)
+		for _, g := range e.Grants {
+			if !g.Keeper || g.Card.Device == e.Author { // a grant to its own author is a workspace's stamp
 				continue
 			}
 			if all == nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
@@ -81,10 +80,9 @@ func (cl *Client) HurryAll() {
 
 // Record stores the keepers' addresses for sync, and a notice for each keeper that must learn of a change. Calls may
 // overtake each other, so current returns the latest keepers.
-func (cl *Client) Record(d Original, amendments []block.Block, current func() []commit.Author) {
+func (cl *Client) Record(d Original, addrs map[commit.Author][]string, current func() []commit.Author) {
 	ctx := context.Background() // only local writes, which Close waits for
 	err := cl.notices.Set(ctx, d.ID(), time.Now(), current)
-	addrs := keep.Addrs(amendments)
 	for _, device := range current() {
 		err = errors.Join(err, d.Introduce(ctx, roster.AddrInfo(device, addrs[device])))
 	}
@@ -162,7 +160,7 @@ func (cl *Client) deliver(ctx context.Context, x keep.Notice) error {
 	var addrs []string
 	var heads []commit.ID
 	err := d.Read(ctx, func(core *crdt.Doc, tip store.Tip) {
-		addrs = keep.Addrs(core.Amendments())[x.Keeper]
+		addrs = keep.Addrs(roster.Authority(core))[x.Keeper]
 		if x.Kind == keep.Offer {
 			heads = store.IDs(tip.Heads)
 		}

@@ -40,7 +40,7 @@ func (a Answers) Count() (n int) {
 func (d *Doc) AskMembers(ctx context.Context, signer ed25519.PrivateKey, heard Answers) error {
 	for round := 0; round < askRoundsMax && d.members.Station().Online(); round++ {
 		// Only a member records the keepers' addresses.
-		keepers, err := stored.Query(ctx, d.stored, func(s *stored.State) map[commit.Author][]string { return keep.Addrs(s.Core.Amendments()) })
+		keepers, err := stored.Query(ctx, d.stored, func(s *stored.State) map[commit.Author][]string { return keep.Addrs(roster.Authority(s.Core)) })
 		if err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
+	"github.com/p2pnode/p2pnode/crdt/internal/inspect"
 )
 
 // List is the members of a private document.
@@ -59,10 +60,11 @@ func (r List) Highest() (role commit.Role) {
 }
 
 // amendments yields the changes of a private document's membership, void ones too.
-func amendments(core *crdt.Doc) iter.Seq2[*commit.Commit, *commit.Amendment] {
-	return func(yield func(*commit.Commit, *commit.Amendment) bool) {
-		for _, b := range core.Amendments() {
-			if c, a := AmendmentOf(b); a != nil && !yield(c, a) {
+func amendments(core *crdt.Doc) iter.Seq[*authority.Entry] {
+	return func(yield func(*authority.Entry) bool) {
+		r := Authority(core)
+		for i := range r.Len() {
+			if !yield(r.Entry(i)) {
 				return
 			}
 		}
@@ -85,9 +87,9 @@ func AmendmentOf(b block.Block) (*commit.Commit, *commit.Amendment) {
 // Everyone returns the members, followed by all grants that the document has ever had, the latest first.
 func Everyone(core *crdt.Doc) List {
 	var all List
-	for c, a := range amendments(core) {
+	for a := range amendments(core) {
 		for _, g := range a.Grants {
-			all = append(all, crdt.Device{Grant: g, By: c.Author})
+			all = append(all, crdt.Device{Grant: g, By: a.Author})
 		}
 	}
 	slices.Reverse(all)
@@ -117,17 +119,8 @@ func (r List) Named(x crdt.Removal) List {
 	return r.Filter(func(m crdt.Device) bool { return revocation.Names(m.Card) })
 }
 
-// Authority returns the DAG of a document's amendments, which the document has verified.
-func Authority(core *crdt.Doc) *authority.Roster {
-	r := new(authority.Roster)
-	for _, b := range core.Amendments() {
-		if c, a := AmendmentOf(b); a != nil {
-			id, _ := commit.IDOf(b.Cid())
-			r.Add(authority.Entry{ID: id, Author: c.Author, Amendment: a})
-		}
-	}
-	return r
-}
+// Authority returns the DAG of a document's amendments. It is the document's own, so a caller that keeps it needs a clone.
+func Authority(core *crdt.Doc) *authority.Roster { return inspect.Roster(core) }
 
 // IsPersonal reports whether a member is a person's device, unlike a keeper or the recovery key.
 func IsPersonal(m crdt.Device) bool { return !m.Keeper && m.Role < commit.Recovery }
@@ -146,7 +139,7 @@ func IsKeeper(m crdt.Device) bool { return m.Keeper }
 
 // Revocations counts a document's removals and demotions. The count never falls, not even after a compaction.
 func Revocations(core *crdt.Doc) (n uint32) {
-	for _, a := range amendments(core) {
+	for a := range amendments(core) {
 		if a.Revocation != nil {
 			n++
 		}

@@ -29,7 +29,8 @@ const (
 // Review is the comparison of a document with a team. It is valid until either gets another amendment.
 type Review struct {
 	team       *Team
-	amendments *authority.Roster
+	amendments *authority.Roster // the document's own
+	count      int               // of the amendments that were reviewed
 	view       *authority.View
 	members    roster.List
 
@@ -41,7 +42,7 @@ type Review struct {
 // Review compares a document of the workspace with the team.
 func (t *Team) Review(core *crdt.Doc) *Review {
 	r := roster.Authority(core)
-	v := &Review{team: t, amendments: r, view: r.View(r.All()), members: roster.Of(core)}
+	v := &Review{team: t, amendments: r, count: r.Len(), view: r.View(r.All()), members: roster.Of(core)}
 	v.surplus = v.members.Filter(v.isSurplus)
 
 	// Void stamps count for being behind, since an epoch that follows one may have been used while it was valid. A
@@ -57,11 +58,16 @@ func (t *Team) Review(core *crdt.Doc) *Review {
 		if prefix == resetPrefix && v.view.Power(i) == commit.Recovery {
 			exempt = exempt.Union(e.Past())
 		}
-		if isSecond := e.Past().Len() == 2; v.view.Effective().Has(i) || (isSecond && v.precedesAll(i)) {
+		isSecond := len(e.After) == 1 && e.After[0] == core.ID()
+		if v.view.Effective().Has(i) || (isSecond && v.precedesAll(i)) {
 			done = done.Union(known)
 		}
 	}
-	v.pending = slices.DeleteFunc(slices.Clone(t.removals), func(x removal) bool { return done.Has(x.amendment) })
+	for _, x := range t.removals {
+		if !done.Has(x.amendment) {
+			v.pending = append(v.pending, x)
+		}
+	}
 	return v
 }
 
@@ -77,7 +83,7 @@ func (v *Review) precedesAll(amendment int) bool {
 
 // IsOf reports whether the review is still valid for a team and its document. v may be nil.
 func (v *Review) IsOf(t *Team, core *crdt.Doc) bool {
-	return v != nil && v.team == t && v.amendments.Len() == core.AmendmentCount()
+	return v != nil && v.team == t && v.count == core.AmendmentCount()
 }
 
 func (v *Review) isSurplus(m crdt.Device) bool {

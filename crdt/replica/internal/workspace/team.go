@@ -33,7 +33,7 @@ type removal struct {
 
 // TeamOf reads the membership of an index.
 func TeamOf(index *crdt.Doc) *Team {
-	r := roster.Authority(index)
+	r := roster.Authority(index).Clone()
 	t := &Team{Members: roster.Of(index), id: index.ID(), amendments: r, view: r.View(r.All()), numbers: make(map[ref]int)}
 	for _, m := range t.Members {
 		if m.Role == commit.Recovery {
@@ -45,8 +45,11 @@ func TeamOf(index *crdt.Doc) *Team {
 	for i := range r.Len() {
 		e := r.Entry(i)
 		t.numbers[refOf(e)] = i
+		if !t.view.Effective().Has(i) {
+			continue
+		}
 		for _, m := range former {
-			if t.view.Effective().Has(i) && e.Revocation.Names(m.Card) {
+			if e.Revocation.Names(m.Card) {
 				t.removals = append(t.removals, removal{i, m.Card})
 			}
 		}
@@ -168,7 +171,8 @@ func stampOf(e *authority.Entry) (prefix, version string) {
 
 // resolve returns this team's amendments in a stamp's version, and whether it lacks one by a member.
 func (t *Team) resolve(version string) (known authority.Set, lacks bool) {
-	refs, err := base64.StdEncoding.DecodeString(version)
+	var text, room [commit.AddrsSizeMax]byte // each review resolves all stamps, so this allocates nothing
+	refs, err := base64.StdEncoding.AppendDecode(room[:0], append(text[:0], version...))
 	if err != nil || len(refs)%refSize != 0 {
 		return "", false
 	}

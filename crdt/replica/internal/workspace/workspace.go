@@ -53,7 +53,7 @@ func Of(core *crdt.Doc) (Kind, Key) {
 	if core.AmendmentCount() == 0 {
 		return Unrelated, Key{}
 	}
-	return OfFirst(core.ID(), core.Amendments()[0])
+	return OfFirst(core.ID(), roster.Authority(core).Entry(0).Block)
 }
 
 // OfFirst is Of for a document's first commit.
