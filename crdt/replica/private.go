@@ -138,7 +138,7 @@ func (d *privateDoc) unshelve() {
 
 // NoteLog updates the catalog and the keepers, and schedules the keys and votes that this device owes.
 func (d *privateDoc) NoteLog(s *stored.State, amended bool) {
-	d.place.NotePlace(s, amended)
+	d.place.NoteLog(s, amended)
 	d.mesh.Update(s.Core, s.Tip, amended)
 
 	d.place.Supplier().SupplySoon(s)
@@ -171,6 +171,7 @@ func (d *privateDoc) RemovedBy() (commit.Author, bool) {
 
 // NoteWritten sends this device's commits to the members, and has the linked devices brought up to date.
 func (d *privateDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
+	d.place.NoteWritten(c)
 	if len(c.Own) > 0 {
 		d.mesh.Publish(c.Own, heads)
 	}

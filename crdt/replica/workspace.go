@@ -188,7 +188,7 @@ func (w *Workspace) Unlist(ctx context.Context, nameOrID string) error {
 	return w.inner.Unlist(ctx, nameOrID)
 }
 
-// Watch yields each document that arrives or gets commits, until ctx ends. The ID of the index stands for a change of
+// Watch yields each document that arrives or whose content changes, until ctx ends. The ID of the index stands for a change of
 // the list or of the members, and comes once at the start. A slow consumer gets a document once for several changes.
 func (w *Workspace) Watch(ctx context.Context) iter.Seq2[WorkspaceDoc, error] {
 	return func(yield func(WorkspaceDoc, error) bool) {

@@ -116,13 +116,7 @@ func (c *catchUp) FetchDocs(ctx context.Context, w *Workspace) (unfetched []Entr
 	if err != nil {
 		return nil, err
 	}
-	ids := slices.Collect(maps.Keys(l.Names))
-	for _, d := range w.Present(ctx, l) {
-		if !l.Has(d.id) {
-			ids = append(ids, d.id)
-		}
-	}
-	ids = slices.DeleteFunc(ids, w.space.isForeign)
+	ids := w.allIDs(ctx, l)
 	for _, id := range ids {
 		c.rootOf[id] = w.index
 	}

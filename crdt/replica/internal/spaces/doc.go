@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/inspect"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
@@ -17,7 +19,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 var errNoIndex = fmt.Errorf("%w: this device lacks that workspace; join it, or copy the document: p2pnode doc fork --private", workspace.ErrHeld)
@@ -40,6 +41,7 @@ type Doc struct {
 	settled    atomic.Pointer[workspace.Team] // the team whose members the document is known to have, or nil
 	granted    atomic.Bool                    // this device has a role
 	amendments int
+	end        uint64 // of the log, when it was last loaded or written
 }
 
 // NewDoc builds the sync of a private document, which its workspace confines. For onRemoval, see [membersync.New].
@@ -66,9 +68,8 @@ func (d *Doc) Supplier() *membership.Supplier { return d.supplier }
 // spaceState is the part of a loaded document that concerns its workspace.
 type spaceState struct {
 	kind    workspace.Kind
-	noted   bool   // NotePlace has seen the state
-	end     uint64 // of the log at that time
-	begun   bool   // it had its first commit then
+	noted   bool // NoteLog has seen the state
+	begun   bool // it had its first commit then
 	review  *workspace.Review
 	listing *workspace.Listing
 }
@@ -103,15 +104,16 @@ func (d *Doc) Shuns(device commit.Author) bool {
 	return w != nil && !w.space.admits(device)
 }
 
-// NotePlace hears of a state that was just loaded or written, before any peer does. mu is held.
-func (d *Doc) NotePlace(s *stored.State, amended bool) {
+// NoteLog hears of a state that was just loaded or written, before any peer does. The document is locked.
+func (d *Doc) NoteLog(s *stored.State, amended bool) {
 	in := inSpace(s)
-	in.begun = s.Core.AmendmentCount() > 0
-	grown := in.noted && in.end != s.Tip.End
-	if !in.noted {
+	loaded := !in.noted
+	if loaded {
 		s.Core.Hold(func() error { return d.hold(s) })
 	}
-	in.noted, in.end = true, s.Tip.End
+	wasEmpty := !loaded && !in.begun
+	in.noted = true
+	in.begun = s.Core.AmendmentCount() > 0
 
 	if amended {
 		var key workspace.Key
@@ -125,17 +127,71 @@ func (d *Doc) NotePlace(s *stored.State, amended bool) {
 		}
 	}
 
+	// A log that another history has replaced comes without a change that would tell the difference.
+	replaced := loaded && d.end > 0 && d.end != s.Tip.End
+	d.end = s.Tip.End
 	sp := d.space.Load()
-	if sp == nil || !grown {
+	if sp == nil {
 		return
 	}
-	sp.announce(d.id)
-	if in.kind == workspace.Index {
-		in.listing = nil
-		d.spaces.Wake()
-	} else if d.settled.Load() != sp.team.Load() { // a revocation may have waited for these commits
-		notify.Send(d.spaces.tend)
+	if replaced || wasEmpty {
+		sp.announce(d.id)
 	}
+	if replaced {
+		d.spaces.revisitAll(sp)
+	}
+}
+
+// NoteWritten follows NoteLog after a write. The document is locked.
+func (d *Doc) NoteWritten(c *stored.Change) {
+	sp := d.space.Load()
+	if sp == nil || len(c.Own)+len(c.Report.Applied) == 0 {
+		return
+	}
+	if inSpace(c.State).kind == workspace.Index {
+		d.noteEntries(sp, c)
+	} else if d.settled.Load() != sp.team.Load() { // a revocation may have waited for these commits
+		d.spaces.revisit(sp, d.id)
+	}
+	if sp.isWatched() && changesContent(c) {
+		sp.announce(d.id)
+	}
+}
+
+// noteEntries brings the listing of an index up to date, and has the passes look at the entries that have changed.
+func (d *Doc) noteEntries(sp *space, c *stored.Change) {
+	touched := workspace.Touched{All: len(c.Report.Void)+len(c.Report.Restored) > 0}
+	for _, b := range slices.Concat(c.Own, c.Report.Applied) {
+		touched.Add(c.State.Core, b)
+	}
+	if l := inSpace(c.State).listing; l != nil {
+		l.Update(c.State.Core, touched)
+	}
+
+	if touched.All || touched.Kept {
+		d.spaces.revisitAll(sp)
+	} else {
+		d.spaces.revisit(sp, touched.Docs...)
+	}
+}
+
+// changesContent reports whether a change adds, voids or restores an edit, unlike amendments, keys and votes.
+func changesContent(c *stored.Change) bool {
+	ids := slices.Concat(c.Report.Void, c.Report.Restored)
+	void := make(map[commit.ID]bool)
+	for _, id := range inspect.Void(c.State.Core) {
+		void[id] = true
+	}
+	for _, b := range slices.Concat(c.Own, c.Report.Applied) {
+		if id, _ := commit.IDOf(b.Cid()); !void[id] {
+			ids = append(ids, id)
+		}
+	}
+
+	return slices.ContainsFunc(ids, func(id commit.ID) bool {
+		edits, err := inspect.Edits(c.State.Core, id)
+		return edits || err != nil // a notice too many is better than one too few
+	})
 }
 
 func (d *Doc) noteAmendments(s *stored.State, key workspace.Key) {
@@ -151,7 +207,7 @@ func (d *Doc) noteAmendments(s *stored.State, key workspace.Key) {
 		} else {
 			sp.prolong()
 		}
-		d.spaces.Wake()
+		d.spaces.revisit(sp, d.id)
 	}
 }
 
@@ -173,7 +229,8 @@ func (d *Doc) noteTeam(team *workspace.Team, key workspace.Key) {
 		doc.mesh.Restrict(sp.admits)
 		d.set.Store.NoteMembers(doc.id)
 	}
-	d.spaces.Wake()
+	d.spaces.revisitAll(sp)
+	sp.announce(d.id)
 
 	if d.space.Swap(sp) == nil {
 		d.set.Spawn(func() {

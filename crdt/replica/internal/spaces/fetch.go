@@ -20,7 +20,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
 // ErrStaleBase means that a member has sent a compacted history that the ticket does not confirm.
@@ -58,15 +57,6 @@ func (w *Workspace) lacks(ctx context.Context, id commit.ID) bool {
 		return !d.granted.Load()
 	}
 	return !w.space.isForeign(id)
-}
-
-func (w *Workspace) missing(ctx context.Context, l *workspace.Listing) (ids []commit.ID) {
-	for id := range l.Names {
-		if w.lacks(ctx, id) {
-			ids = append(ids, id)
-		}
-	}
-	return ids
 }
 
 // suppliers returns the connected members: first this device's inviter and the higher roles, which can grant a missing

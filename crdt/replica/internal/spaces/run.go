@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -106,55 +106,62 @@ func (w *Workspace) fetchPass(ctx context.Context) error {
 		return err
 	}
 	defer w.space.fetching.Unlock()
-	l, err := w.listing(ctx)
-	if err != nil {
-		return err
-	}
-	return Each(ctx, w.missing(ctx, l), FetchesMax, func(id commit.ID) error { return w.fetch(ctx, id) })
+	return w.workOff(ctx, &w.space.toFetch, FetchesMax, func(l *workspace.Listing, id commit.ID) error {
+		if !l.Has(id) {
+			return nil
+		}
+		return w.fetch(ctx, id)
+	})
 }
 
 func (w *Workspace) tendPass(ctx context.Context) error {
-	err := w.relist(ctx)
+	listErr := w.workOff(ctx, &w.space.toList, 1, func(l *workspace.Listing, id commit.ID) error {
+		if l.Name(id) != "" || w.space.doc(id) == nil {
+			return nil
+		}
+		return w.relist(ctx, id)
+	})
 	if w.space.deferral() > 0 {
 		return errDeferred
 	}
-	return cmp.Or(w.TendAll(ctx, SettleOptions{}), err)
+
+	err := w.workOff(ctx, &w.space.toTend, TendsMax, func(_ *workspace.Listing, id commit.ID) error {
+		if d := w.local(ctx, id); d != nil {
+			return w.tendIntact(ctx, d, SettleOptions{})
+		}
+		return nil
+	})
+	return cmp.Or(err, listErr)
 }
 
-// relist enters the documents that are here and whose entries or names the index lacks, under their last names. A crash
-// may have interrupted Create, a removal may have voided the entry, or a writer may have deleted it.
-func (w *Workspace) relist(ctx context.Context) error {
+// relist enters a document under its last name, if the index lacks its entry or that name. A crash may have interrupted
+// Create, a removal may have voided the entry, or a writer may have deleted it.
+func (w *Workspace) relist(ctx context.Context, id commit.ID) error {
 	sp := w.space
 	if err := sp.naming.Take(ctx); err != nil {
 		return err
 	}
 	defer sp.naming.Unlock()
-	l, err := w.listing(ctx)
-	if err != nil || sp.team.Load().Role(w.index.set.Author) < commit.Write {
-		return err
-	}
-
-	nameless := slices.DeleteFunc(sp.all(), func(d *Doc) bool { return l.Names[d.id] != "" })
-	if len(nameless) == 0 {
+	if sp.doc(id) == nil || w.Team().Role(w.index.set.Author) < commit.Write {
 		return nil
 	}
-	err = w.index.stored.UseSealed(ctx, func(s *stored.State) error {
-		l = listingOf(s) // a name that has just arrived must not be entered again
+
+	var l *workspace.Listing
+	err := w.index.stored.UseSealed(ctx, func(s *stored.State) error {
+		l = listingOf(s)
+		if l.Name(id) != "" { // it has just arrived
+			return nil
+		}
 		return sp.past.Read(s.Core, s.Blocks, store.IDs(s.Tip.Heads))
 	})
 	if err != nil {
 		return err
 	}
 
-	for _, d := range nameless {
-		name := sp.past.Of(d.id)
-		lostName := name != "" && l.Names[d.id] == ""
-		if l.Has(d.id) && !lostName {
-			continue
-		}
-		if err := w.list(ctx, d.id, name); err != nil {
-			return err
-		}
+	name := sp.past.Of(id)
+	lostName := name != "" && l.Name(id) == ""
+	if l.Has(id) && !lostName {
+		return nil
 	}
-	return nil
+	return w.list(ctx, id, name)
 }

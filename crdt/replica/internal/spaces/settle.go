@@ -61,7 +61,7 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 				list = append(list, PendingDoc{entryOf(l, d.id), need})
 			}
 		}
-		for id := range l.Names {
+		for _, id := range l.IDs() {
 			if w.space.doc(id) == nil && !w.space.isForeign(id) {
 				list = append(list, PendingDoc{entryOf(l, id), NeedFetch})
 			}
@@ -241,12 +241,16 @@ func (w *Workspace) TendAll(ctx context.Context, o SettleOptions) error {
 	}
 	team := w.Team()
 	docs := slices.DeleteFunc(w.Present(ctx, l), func(d *Doc) bool { return d.settled.Load() == team })
-	return Each(ctx, docs, TendsMax, func(d *Doc) error {
-		if err := w.tend(ctx, d, o); !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrUnknown) { // Pending lists those
-			return err
-		}
+	return Each(ctx, docs, TendsMax, func(d *Doc) error { return w.tendIntact(ctx, d, o) })
+}
+
+// tendIntact is tend without an error for a document that is damaged or gone, since Pending lists those.
+func (w *Workspace) tendIntact(ctx context.Context, d *Doc, o SettleOptions) error {
+	err := w.tend(ctx, d, o)
+	if errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrUnknown) {
 		return nil
-	})
+	}
+	return err
 }
 
 // Each calls f for all items, several at once, until ctx ends. It returns the first error, which stops no other call.

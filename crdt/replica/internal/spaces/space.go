@@ -76,11 +76,13 @@ type space struct {
 	past     workspace.PastNames            // guarded by naming
 	fetching lock.Mutex                     // held while Run fetches documents, and while they are forgotten
 
+	toFetch, toList, toTend backlog // of the passes of Run
+
 	mu       sync.Mutex // guards the following; no other lock is taken under it
 	docs     map[commit.ID]*Doc
-	foreign  map[commit.ID]bool // listed, but with another label or recovery key
-	due      time.Time          // until then only the documents that are needed get the team's last change
-	watchers map[chan struct{}][]commit.ID
+	foreign  map[commit.ID]bool                  // listed, but with another label or recovery key
+	due      time.Time                           // until then only the documents that are needed get the team's last change
+	watchers map[chan struct{}]map[commit.ID]int // the changed documents of each, with their order
 }
 
 // LoadIndexes loads the indexes, so that the teams are known before any document is served or edited.
@@ -119,7 +121,7 @@ func (x *Set) enter(key workspace.Key, f func(*space)) *space {
 	if sp == nil {
 		sp = &space{
 			key: key, naming: lock.New(), fetching: lock.New(),
-			docs: make(map[commit.ID]*Doc), foreign: make(map[commit.ID]bool), watchers: make(map[chan struct{}][]commit.ID),
+			docs: make(map[commit.ID]*Doc), foreign: make(map[commit.ID]bool), watchers: make(map[chan struct{}]map[commit.ID]int),
 		}
 		x.byKey[key] = sp
 	}
@@ -141,7 +143,7 @@ func (x *Set) Leave(d *Doc) {
 				delete(x.byKey, sp.key)
 			}
 		})
-		x.Wake()
+		x.revisit(sp, d.id)
 	}
 }
 
@@ -224,7 +226,7 @@ func (sp *space) subscribe(first commit.ID) chan struct{} {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
 	wake := make(chan struct{}, 1)
-	sp.watchers[wake] = []commit.ID{first}
+	sp.watchers[wake] = map[commit.ID]int{first: 0}
 	return wake
 }
 
@@ -234,13 +236,19 @@ func (sp *space) unsubscribe(wake chan struct{}) {
 	delete(sp.watchers, wake)
 }
 
+func (sp *space) isWatched() bool {
+	sp.mu.Lock()
+	defer sp.mu.Unlock()
+	return len(sp.watchers) > 0
+}
+
 // announce tells the watchers of a change. Each holds a document at most once.
 func (sp *space) announce(id commit.ID) {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
 	for wake, changed := range sp.watchers {
-		if !slices.Contains(changed, id) {
-			sp.watchers[wake] = append(changed, id)
+		if _, ok := changed[id]; !ok {
+			changed[id] = len(changed)
 			notify.Send(wake)
 		}
 	}
@@ -251,8 +259,12 @@ func (sp *space) changes(wake chan struct{}) []commit.ID {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
 	changed := sp.watchers[wake]
-	sp.watchers[wake] = nil
-	return changed
+	sp.watchers[wake] = make(map[commit.ID]int)
+	ids := make([]commit.ID, len(changed))
+	for id, place := range changed {
+		ids[place] = id
+	}
+	return ids
 }
 
 // Listing returns a workspace that lists a document, or nil.

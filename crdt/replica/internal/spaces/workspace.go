@@ -70,7 +70,7 @@ type Entry struct {
 
 // entryOf drops a name that Create would refuse, since any writer can enter one.
 func entryOf(l *workspace.Listing, id commit.ID) Entry {
-	if name := l.Names[id]; stored.CheckName(name) == nil {
+	if name := l.Name(id); stored.CheckName(name) == nil {
 		return Entry{id, name}
 	}
 	return Entry{ID: id}
@@ -84,7 +84,7 @@ func (a Entry) Compare(b Entry) int {
 // Docs returns the workspace's documents, sorted by name and ID.
 func (w *Workspace) Docs(ctx context.Context) (list []Entry, err error) {
 	err = w.Call(ctx, "list", func(_ context.Context, l *workspace.Listing) error {
-		for id := range l.Names {
+		for _, id := range l.IDs() {
 			if !w.space.isForeign(id) {
 				list = append(list, entryOf(l, id))
 			}
@@ -231,7 +231,7 @@ func (w *Workspace) Unlist(ctx context.Context, nameOrID string) error {
 	})
 }
 
-// Watch yields each document that arrives or gets commits, until ctx ends.
+// Watch yields each document that arrives or whose content changes, until ctx ends.
 func (w *Workspace) Watch(ctx context.Context) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		wake := w.space.subscribe(w.index.id)
@@ -280,7 +280,7 @@ func (w *Workspace) Forget(ctx context.Context) error {
 
 // Present returns the workspace's documents on this device, listed or not.
 func (w *Workspace) Present(ctx context.Context, l *workspace.Listing) []*Doc {
-	for id := range l.Names {
+	for _, id := range l.IDs() {
 		w.local(ctx, id)
 	}
 	w.loadUnlisted(ctx)

@@ -1,11 +1,14 @@
 package workspace
 
 import (
+	"maps"
 	"slices"
+	"sync"
 
 	"github.com/ipfs/go-cid"
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
@@ -26,23 +29,115 @@ const (
 // Keys returns the keys of an index that only this package may edit.
 func Keys() []string { return []string{keyDocs, keyKept} }
 
-// Listing is the content of an index at one moment. It never changes.
+// Listing is the content of an index, which [Listing.Update] keeps up to date. It is safe for concurrent use.
 type Listing struct {
-	Names map[commit.ID]string // of all listed documents
-	last  map[string]any       // the map under keyKept
+	mu    sync.Mutex             // guards the following; no other lock is taken under it
+	names map[commit.ID]string   // of all listed documents
+	named map[string][]commit.ID // by the name in NFC
+	last  map[string]any         // the map under keyKept; replaced, never modified
 }
 
 // ListingOf reads the content of an index.
 func ListingOf(index *crdt.Doc) *Listing {
-	docs, _ := index.Get(keyDocs)
-	kept, _ := index.Get(keyKept)
-	l := &Listing{Names: make(map[commit.ID]string), last: mapOf(kept)}
-	for key, entry := range mapOf(docs) {
-		if id, ok := parseID(key); ok {
-			l.Names[id], _ = mapOf(entry)[keyName].(string)
+	l := new(Listing)
+	l.Update(index, Touched{All: true})
+	return l
+}
+
+// Touched is the part of an index that some commits may have changed.
+type Touched struct {
+	Docs []commit.ID // entries of the list
+	Kept bool
+	All  bool
+}
+
+// Add adds what a commit of the index touches.
+func (t *Touched) Add(index *crdt.Doc, b block.Block) {
+	ops, err := opsOf(index, b)
+	if err != nil {
+		t.All = true // reading all of it is always right
+		return
+	}
+	for op := range ops.All() {
+		switch path := pathOf(ops, op); {
+		case len(path) == 0:
+		case path[0] == keyKept:
+			t.Kept = true
+		case path[0] != keyDocs:
+		case len(path) == 1:
+			t.All = t.All || op.Code != commit.OpMake
+		default:
+			if id, ok := parseID(path[1]); ok {
+				t.Docs = append(t.Docs, id)
+			}
 		}
 	}
-	return l
+}
+
+func opsOf(index *crdt.Doc, b block.Block) (*commit.Ops, error) {
+	c, _, err := commit.Decode(b)
+	if err != nil {
+		return nil, err
+	}
+	return index.Ops(c)
+}
+
+// pathOf returns the keys from the root to the object of an operation.
+func pathOf(ops *commit.Ops, op commit.Op) (path []string) {
+	for i := op.Object; i >= 0; i = ops.Objects[i].Parent {
+		path = append(path, ops.Objects[i].Key)
+	}
+	slices.Reverse(path)
+	return path
+}
+
+// Update reads a part of the index again, so that one entry costs the same in a list of any length.
+func (l *Listing) Update(index *crdt.Doc, t Touched) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t.All || t.Kept {
+		kept, _ := index.Get(keyKept)
+		l.last = mapOf(kept)
+	}
+	if t.All {
+		l.enterAll(index)
+		return
+	}
+
+	for _, id := range t.Docs {
+		l.remove(id)
+		if entry, ok := index.Get(keyDocs, id.String()); ok {
+			l.enter(id, entry)
+		}
+	}
+}
+
+func (l *Listing) enterAll(index *crdt.Doc) {
+	l.names = make(map[commit.ID]string)
+	l.named = make(map[string][]commit.ID)
+	docs, _ := index.Get(keyDocs)
+	for key, entry := range mapOf(docs) {
+		if id, ok := parseID(key); ok {
+			l.enter(id, entry)
+		}
+	}
+}
+
+func (l *Listing) enter(id commit.ID, entry any) {
+	name, _ := mapOf(entry)[keyName].(string)
+	l.names[id] = name
+	if key := norm.NFC.String(name); key != "" {
+		l.named[key] = append(l.named[key], id)
+	}
+}
+
+func (l *Listing) remove(id commit.ID) {
+	key := norm.NFC.String(l.names[id])
+	delete(l.names, id)
+	l.named[key] = slices.DeleteFunc(l.named[key], func(other commit.ID) bool { return other == id })
+	if len(l.named[key]) == 0 {
+		delete(l.named, key)
+	}
 }
 
 func mapOf(v any) map[string]any {
@@ -62,31 +157,48 @@ func parseID(text string) (commit.ID, bool) {
 
 // Has reports whether a document is listed.
 func (l *Listing) Has(doc commit.ID) bool {
-	_, ok := l.Names[doc]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, ok := l.names[doc]
 	return ok
 }
 
 // Named returns the documents with a name in any Unicode normalisation, sorted. Members that were apart may have given
 // it to several.
-func (l *Listing) Named(name string) (ids []commit.ID) {
-	name = norm.NFC.String(name)
-	for id, n := range l.Names {
-		if norm.NFC.String(n) == name && name != "" {
-			ids = append(ids, id)
-		}
-	}
-	slices.SortFunc(ids, commit.ID.Compare)
-	return ids
+func (l *Listing) Named(name string) []commit.ID {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.SortedFunc(slices.Values(l.named[norm.NFC.String(name)]), commit.ID.Compare)
+}
+
+// Name returns a document's name, or "".
+func (l *Listing) Name(doc commit.ID) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.names[doc]
+}
+
+// IDs returns the listed documents, in no order.
+func (l *Listing) IDs() []commit.ID {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.names))
+}
+
+func (l *Listing) allKept() map[string]any {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.last
 }
 
 func (l *Listing) kept(doc commit.ID, device commit.Author) (commit.ID, bool) {
-	text, _ := mapOf(l.last[doc.String()])[device.String()].(string)
+	text, _ := mapOf(l.allKept()[doc.String()])[device.String()].(string)
 	return parseID(text)
 }
 
 // precedesHorizon reports whether a kept commit is known to be older than all that follow the document's horizon.
 func (l *Listing) precedesHorizon(core *crdt.Doc, id commit.ID) bool {
-	kept, known := mapOf(l.last[core.ID().String()])[id.String()].(int64)
+	kept, known := mapOf(l.allKept()[core.ID().String()])[id.String()].(int64)
 	for _, gen := range core.Gens() {
 		if int64(gen) <= kept {
 			return false
@@ -145,7 +257,7 @@ func LocksWork(core *crdt.Doc, leaving roster.List) bool {
 
 // Keep enters work in an index, in place of the earlier entries about these devices, whose commits may be compacted.
 func (l *Listing) Keep(tx *crdt.Tx, leaving roster.List, work []Work) {
-	for doc, devices := range l.last {
+	for doc, devices := range l.allKept() {
 		for _, m := range leaving {
 			device := m.Card.Device.String()
 			last, _ := mapOf(devices)[device].(string)

@@ -31,11 +31,7 @@ func (p *PastNames) Read(index *crdt.Doc, blocks crdt.Blocks, version []commit.I
 		if err != nil {
 			return err
 		}
-		c, _, err := commit.Decode(b)
-		if err != nil {
-			return err
-		}
-		ops, err := index.Ops(c)
+		ops, err := opsOf(index, b)
 		if err != nil {
 			return err
 		}
@@ -62,17 +58,14 @@ func (p *PastNames) begin(index *crdt.Doc) error {
 	if err != nil {
 		return err
 	}
-	*p = PastNames{read: []commit.ID{base.At}, names: ListingOf(past).Names}
+	*p = PastNames{read: []commit.ID{base.At}, names: ListingOf(past).names}
 	return nil
 }
 
 // take notes the operations that set docs/ID/name.
 func (p *PastNames) take(ops *commit.Ops) {
 	for op := range ops.All() {
-		var path []string
-		for i := op.Object; i >= 0; i = ops.Objects[i].Parent {
-			path = slices.Insert(path, 0, ops.Objects[i].Key)
-		}
+		path := pathOf(ops, op)
 		if op.Code != commit.OpSet || len(path) != 3 || path[0] != keyDocs || path[2] != keyName {
 			continue
 		}

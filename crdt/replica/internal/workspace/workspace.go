@@ -1,7 +1,7 @@
 // Package workspace decides how the documents of a workspace follow the membership of its index, which is a private
 // document too. docs/protocols/workspaces.md states the rules, and why a removal holds by them.
 //
-// Every decision is a function of two documents in memory. The package has no clock, lock, disk or network, and needs
+// Every decision is a function of two documents in memory. The package has no clock, disk or network, and needs
 // no record of progress, so a crash loses nothing. Package replica drives it.
 //
 // Read team.go first, for the membership of an index, and then review.go, which compares a document with it. This file

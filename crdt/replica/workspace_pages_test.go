@@ -1,0 +1,94 @@
+package replica_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+)
+
+// watch returns a function that lists the pages which Watch has named since its last call.
+func (p *person) watch() func() string {
+	named := make(chan string, 100)
+	go func() {
+		for d := range p.acme().Watch(p.l.ctx) {
+			if d.Name != "" {
+				named <- d.Name
+			}
+		}
+	}()
+	synctest.Wait()
+
+	return func() string {
+		settle()
+		var names []string
+		for len(named) > 0 {
+			names = append(names, <-named)
+		}
+		slices.Sort(names)
+		return strings.Join(slices.Compact(names), " ")
+	}
+}
+
+func TestWatchNamesOnlyPagesWhoseContentChanges(t *testing.T) {
+	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
+		named := o.cem.watch()
+		index, plan := o.ann.acme().Index(), o.ann.open("acme/plan")
+		for _, step := range []struct {
+			what, want string
+			do         func()
+		}{
+			{"an empty page", "new", func() { must.Get(o.ann.acme().Create(o.ctx, "new")) }},
+			{"edits", "plan", func() { fillPrivate(t, plan) }},
+			{"a text", "plan", func() { edit(t, plan, func(tx *crdt.Tx) { tx.Text("body").Insert(0, "hi") }) }},
+			{"an invitation", "", func() { must.Get(index.InviteCard(o.ctx, deviceOf(9, 9), commit.Read)) }},
+			{"a removal", "", func() { must.Get(index.SetRole(o.ctx, authorOf(9), commit.None)) }},
+			{"a compaction", "", func() { o.compactAll(plan, o.cem.open("acme/plan")) }},
+			{"an edit that Ann lacks", "plan", func() { offline(o.ann); edit(t, o.bob.open("acme/plan"), set("v", 3)) }},
+			{"its loss", "plan", func() { o.ann.dismiss(o.bob, nil); o.ann.SetOnline(true) }},
+		} {
+			step.do()
+			if got := named(); got != step.want {
+				t.Errorf("after %s the watch names %q, want %q", step.what, got, step.want)
+			}
+		}
+	})
+}
+
+func TestCostsDoNotGrowWithAWorkspace(t *testing.T) {
+	r := must.Get(replica.Open(t.Context(), replica.Options{Key: keyOf(1), Store: memory()}))
+	defer r.Close()
+	w := must.Get(r.CreateWorkspace(t.Context(), "acme", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card()}))
+	count := byte(1)
+	addPage := func() {
+		count++
+		must.Get(w.Create(t.Context(), fmt.Sprint(count)))
+	}
+	hostGuest := func() {
+		count++
+		must.Get(w.Index().InviteCard(t.Context(), deviceOf(count, count), commit.Read))
+		_, _, err := w.Remove(t.Context(), authorOf(count), replica.WorkspaceRemoveOptions{})
+		must.Succeed(t, err)
+	}
+	staysCheap := func(what string, times int, f func()) {
+		early := testing.AllocsPerRun(2, f)
+		for range times {
+			f()
+		}
+		if late := testing.AllocsPerRun(2, f); late > 1.3*early {
+			t.Errorf("%s takes %.0f allocations at first, and %.0f after %d more", what, early, late, times)
+		}
+	}
+
+	for range 8 {
+		addPage()
+	}
+	staysCheap("a guest", 8, hostGuest)
+	staysCheap("a page", 100, addPage)
+}
