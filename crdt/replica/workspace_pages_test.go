@@ -92,3 +92,24 @@ func TestCostsDoNotGrowWithAWorkspace(t *testing.T) {
 	staysCheap("a guest", 8, hostGuest)
 	staysCheap("a page", 100, addPage)
 }
+
+func TestPageIsRenamedToItsOwnName(t *testing.T) {
+	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
+		offline(o.bob)
+		twins := []*replica.Doc{o.ann.add("caf\u00e9"), o.bob.add("caf\u00e9")}
+		o.bob.SetOnline(true)
+		settle()
+
+		w := o.ann.acme()
+		before := heads(t, w.Index())
+		for _, d := range twins {
+			must.Succeed(t, w.Rename(o.ctx, d.ID().String(), "caf\u00e9"))
+		}
+		if !slices.Equal(heads(t, w.Index()), before) {
+			t.Error("the index has changed")
+		}
+		must.Succeed(t, w.Rename(o.ctx, "caf\u00e9", "cafe\u0301"))
+		refuses(t, "a taken name", w.Rename(o.ctx, "plan", "caf\u00e9"), replica.ErrName)
+		refuses(t, "a reader", o.cem.acme().Rename(o.ctx, "plan", "plan"), crdt.ErrRole)
+	})
+}

@@ -97,7 +97,10 @@ func (w *Workspace) Docs(ctx context.Context) (list []Entry, err error) {
 
 // Create adds a document, which all members get.
 func (w *Workspace) Create(ctx context.Context, name string) (d *Doc, err error) {
-	err = w.withName(ctx, fmt.Sprintf("create %q in", name), name, func(ctx context.Context, _ *workspace.Listing) error {
+	err = w.withName(ctx, fmt.Sprintf("create %q in", name), name, func(ctx context.Context, l *workspace.Listing) error {
+		if err := w.checkFree(l, name); err != nil {
+			return err
+		}
 		blocks, head, err := w.Team().Create(w.index.set.Key, uint64(time.Now().UnixMilli()))
 		if err != nil {
 			return err
@@ -131,11 +134,19 @@ func (w *Workspace) Rename(ctx context.Context, nameOrID, name string) error {
 		if err != nil {
 			return err
 		}
+
+		// A repeated call writes nothing, or it could undo another member's concurrent rename.
+		if l.Name(id) == name && w.Team().Role(w.index.set.Author) >= commit.Write {
+			return nil
+		}
+		if err := w.checkFree(l, name); err != nil && !slices.Contains(l.Named(name), id) {
+			return err
+		}
 		return w.list(ctx, id, name)
 	})
 }
 
-// withName is call for an f that gives a document a name, which is valid and stays free meanwhile.
+// withName is call for an f that gives a document a name, which is valid. No other call gives one meanwhile.
 func (w *Workspace) withName(ctx context.Context, action, name string, f func(context.Context, *workspace.Listing) error) error {
 	return w.Call(ctx, action, func(ctx context.Context, _ *workspace.Listing) error {
 		if err := w.space.naming.Take(ctx); err != nil {
@@ -149,11 +160,15 @@ func (w *Workspace) withName(ctx context.Context, action, name string, f func(co
 		if !utf8.ValidString(name) {
 			return fmt.Errorf("the name is not UTF-8: %w", store.ErrName)
 		}
-		if other, err := w.resolve(l, name); err == nil {
-			return fmt.Errorf("another document, %s, has that name: %w", other, store.ErrName)
-		}
 		return f(ctx, l)
 	})
+}
+
+func (w *Workspace) checkFree(l *workspace.Listing, name string) error {
+	if other, err := w.resolve(l, name); err == nil {
+		return fmt.Errorf("another document, %s, has that name: %w", other, store.ErrName)
+	}
+	return nil
 }
 
 func (w *Workspace) list(ctx context.Context, id commit.ID, name string) error {
