@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
@@ -150,11 +151,35 @@ func (d *Doc) Keepers(ctx context.Context) ([]peer.AddrInfo, error) {
 //
 // AddKeeper fetches the peer's card, and grants nothing if the peer is unreachable or refuses the document with
 // [ErrNoKeeper], [ErrNotServed] or [ErrQuota]. It returns once the keeper has the commits on disk. Attachments follow:
-// see [Doc.WaitKept].
+// see [Doc.WaitKept]. If the keeper of a workspace is added again, it also takes back the documents that it has dropped.
 func (d *Doc) AddKeeper(ctx context.Context, keeper peer.AddrInfo) error {
-	return addingKeeper(keeper, d.stored.WhileOpen(ctx, func(ctx context.Context) error {
-		return d.replica.keeperClient.Add(ctx, handle{d}, keeper)
-	}))
+	return addingKeeper(keeper, d.stored.WhileOpen(ctx, func(ctx context.Context) error { return d.addKeeper(ctx, keeper) }))
+}
+
+func (d *Doc) addKeeper(ctx context.Context, keeper peer.AddrInfo) error {
+	r := d.replica
+	device, _ := roster.Device(keeper.ID) // Add refuses another kind of key
+	again, err := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return roster.Everyone(s.Core).Has(device) })
+	if err != nil {
+		return err
+	}
+	if err := r.keeperClient.Add(ctx, handle{d}, keeper); err != nil {
+		return err
+	}
+
+	// A new keeper is offered a workspace's documents in the background. But no offer brings back a dropped one.
+	w := d.place.Indexed()
+	if w == nil || !again {
+		return nil
+	}
+	return w.ForEach(ctx, func(doc *spaces.Doc) error {
+		page, err := r.Lookup(doc.ID())
+		if err != nil {
+			return err
+		}
+		w.TendNow(ctx, doc)
+		return r.keeperClient.Send(ctx, handle{page}, keeper)
+	})
 }
 
 // AddKeeperCard is AddKeeper for a keeper whose card is known. It needs no connection: the keeper is offered the

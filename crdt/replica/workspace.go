@@ -202,11 +202,11 @@ func (w *Workspace) Watch(ctx context.Context) iter.Seq2[WorkspaceDoc, error] {
 
 // WaitKept is [Doc.WaitKept] for the index and all documents that are here.
 func (w *Workspace) WaitKept(ctx context.Context) error {
-	return w.inner.Call(ctx, "store", func(ctx context.Context, l *workspace.Listing) error {
+	return w.inner.Call(ctx, "store", func(ctx context.Context, _ *workspace.Listing) error {
 		if err := w.index.WaitKept(ctx); err != nil {
 			return err
 		}
-		return spaces.Each(ctx, w.inner.Present(ctx, l), spaces.FetchesMax, func(doc *spaces.Doc) error {
+		return w.inner.ForEach(ctx, func(doc *spaces.Doc) error {
 			d, err := w.index.replica.Lookup(doc.ID())
 			if err != nil {
 				return err

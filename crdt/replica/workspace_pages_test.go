@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -111,5 +112,21 @@ func TestPageIsRenamedToItsOwnName(t *testing.T) {
 		must.Succeed(t, w.Rename(o.ctx, "caf\u00e9", "cafe\u0301"))
 		refuses(t, "a taken name", w.Rename(o.ctx, "plan", "caf\u00e9"), replica.ErrName)
 		refuses(t, "a reader", o.cem.acme().Rename(o.ctx, "plan", "plan"), crdt.ErrRole)
+	})
+}
+
+func TestKeeperThatIsAddedAgainGetsDroppedPages(t *testing.T) {
+	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
+		keeper := o.keeperFor(nil, replica.KeepOptions{}, o.ann)
+		w := o.ann.acme()
+		must.Succeed(t, w.Index().AddKeeper(o.ctx, keeper.address()))
+		must.Succeed(t, w.WaitKept(o.ctx))
+		must.Succeed(t, keeper.DropKept(o.ctx, o.ann.open("acme/plan").ID()))
+		if err := w.WaitKept(o.ctx); !errors.Is(err, replica.ErrNotServed) || !strings.Contains(err.Error(), "plan") {
+			t.Errorf("the error does not name the dropped page: %v", err)
+		}
+
+		must.Succeed(t, w.Index().AddKeeper(o.ctx, keeper.address()))
+		must.Succeed(t, w.WaitKept(o.ctx))
 	})
 }

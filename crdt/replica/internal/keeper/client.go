@@ -80,6 +80,11 @@ func (cl *Client) Add(ctx context.Context, d Original, keeper peer.AddrInfo) err
 	if err != nil {
 		return err
 	}
+	return cl.Send(ctx, d, keeper)
+}
+
+// Send waits until a keeper that has its grant has the commits, even if its operator has dropped the document.
+func (cl *Client) Send(ctx context.Context, d Original, keeper peer.AddrInfo) error {
 	heads, err := d.Heads(ctx)
 	if err == nil {
 		_, err = cl.request(ctx, d, keeper, keep.Add, heads)

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -362,4 +363,29 @@ func NamesOf(docs []Entry) string {
 		names = append(names, cmp.Or(d.Name, d.ID.String()))
 	}
 	return strings.Join(names, ", ")
+}
+
+// ForEach calls f for the documents that are here, several at once. The error names those for which it has failed.
+func (w *Workspace) ForEach(ctx context.Context, f func(*Doc) error) error {
+	l, err := w.listing(ctx)
+	if err != nil {
+		return err
+	}
+
+	var mu sync.Mutex
+	var failed []Entry
+	err = Each(ctx, w.Present(ctx, l), FetchesMax, func(d *Doc) error {
+		err := f(d)
+		if err != nil {
+			mu.Lock()
+			defer mu.Unlock()
+			failed = append(failed, entryOf(l, d.id))
+		}
+		return err
+	})
+	if len(failed) == 0 {
+		return err
+	}
+	slices.SortFunc(failed, Entry.Compare)
+	return fmt.Errorf("%s: %w", NamesOf(failed), err)
 }
