@@ -66,7 +66,7 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 	if err != nil {
 		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 	}
-	removal = Removal{Commit: e.Commit, Removed: e.Removed, Invited: e.Invited}
+	removal = removalOf(e)
 	removal.Recovery = Recovery{Reached: heard.Count(), Unreached: heard.Silent(e.Staying, r.author)}
 
 	for _, p := range o.From {

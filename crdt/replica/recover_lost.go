@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
 // LostWork returns the work of a lost device that has turned up after its recovery, and is void. Only an owner gets
@@ -98,7 +99,7 @@ func (d *privateDoc) followRecovery(commits []block.Block) {
 		if a != nil && len(a.After) == 0 {
 			return // the document is new here, and its recoveries are old
 		}
-		if a == nil || a.Revocation == nil {
+		if a == nil || a.Revocation == nil || workspace.IsStamped(c.Author, a) {
 			continue
 		}
 		r.station.Background(func(ctx context.Context) {

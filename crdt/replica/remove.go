@@ -96,7 +96,7 @@ func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 	if err != nil {
 		return Removal{}, err
 	}
-	result := Removal{Commit: e.Commit, Removed: e.Removed, Invited: e.Invited}
+	result := removalOf(e)
 	result.Missing = d.replica.departures.Orphans(context.WithoutCancel(ctx), d.place, e.Staying)
 	if len(result.Missing) > 0 {
 		d.replica.log.Warn("attachments of a removed member are not on this node", "doc", d.id, "count", len(result.Missing))
@@ -109,4 +109,8 @@ func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 // ends that.
 func (d *Doc) Removed() (by commit.Author, ok bool) {
 	return d.stored.Removed()
+}
+
+func removalOf(e membership.Effect) Removal {
+	return Removal{Commit: e.Commit, Removed: e.Removed, Invited: e.Invited}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 // watch returns a function that lists the pages which Watch has named since its last call.
@@ -128,5 +129,26 @@ func TestKeeperThatIsAddedAgainGetsDroppedPages(t *testing.T) {
 
 		must.Succeed(t, w.Index().AddKeeper(o.ctx, keeper.address()))
 		must.Succeed(t, w.WaitKept(o.ctx))
+	})
+}
+
+func TestOwnerRemovesTheFounderWithTheKey(t *testing.T) {
+	inOffice(t, commit.Write, commit.Owner, func(t *testing.T, o *office) {
+		phone := o.person(4, replica.Options{})
+		link(o.lab, o.ann, phone)
+		o.connect(phone, o.cem)
+		settle()
+		offline(o.cem)
+		o.ann.work(100_000, "acme/plan")
+		o.cem.nic.SetLine(fabric.Line{Down: 80_000})
+		o.cem.SetOnline(true)
+
+		_, _, err := o.cem.acme().Remove(o.ctx, o.cem.Author(), replica.WorkspaceRemoveOptions{Key: &o.key})
+		refuses(t, "a resignation", err, crdt.ErrRole)
+		o.cem.dismiss(o.ann, &o.key)
+		o.cem.hasPending("")
+		o.cem.hasWork("acme/plan")
+		hasRoles(t, o.bob.open("acme/plan"), commit.None, commit.Write, commit.Owner, commit.None)
+		phone.isLinkedWith(1, 4) // Ann has lost no device
 	})
 }

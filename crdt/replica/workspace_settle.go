@@ -7,8 +7,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/departure"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
@@ -71,12 +73,14 @@ type WorkspaceRemoveOptions struct {
 // Remove is [Doc.Remove] for the index and all documents. It returns [Workspace.Pending] too: those documents take no
 // edits on a device that knows of the removal. Once the index has the removal, an error or a crash does not undo it, and
 // Run, Settle or another Remove completes it. The documents of [Removal.Unfetched] are added with [NeedWork].
+//
+// With the recovery key, an owner can remove another owner.
 func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions) (removal Removal, _ []PendingDoc, err error) {
 	err = w.inner.Call(ctx, "remove a member from", func(ctx context.Context, _ *workspace.Listing) (err error) {
 		if err := w.inner.CheckKey(signerOf(o.Key)); err != nil {
 			return err
 		}
-		removal, err = w.index.Remove(ctx, who, RemoveOptions{Device: o.Device})
+		removal, err = w.removeFromIndex(ctx, who, o)
 		if err != nil && !errors.Is(err, membership.ErrRemovedBefore) {
 			return err
 		}
@@ -93,6 +97,33 @@ func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRe
 	}
 	pending, err := exportPending(w.inner.PendingWith(ctx, convert(removal.Unfetched, entryOf), spaces.NeedWork))
 	return removal, pending, err
+}
+
+func (w *Workspace) removeFromIndex(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions) (Removal, error) {
+	x := departure.Plan{Who: who, OneDevice: o.Device, HasKey: o.Key != nil}
+	short, err := w.index.prepareDeparture(ctx, x)
+	if err != nil {
+		return Removal{}, err
+	}
+	role, err := stored.Query(ctx, &w.index.stored, func(s *stored.State) commit.Role { return x.Leaving(s.Core).Highest() })
+	if err != nil {
+		return Removal{}, err
+	}
+
+	var removal Removal
+	if x.HasKey && role == commit.Owner {
+		var e membership.Effect
+		e, err = w.inner.RemoveOwner(ctx, o.Key.signing(), who, o.Device)
+		removal = removalOf(e)
+	} else {
+		removal, err = w.index.remove(ctx, who, RemoveOptions{Device: o.Device})
+	}
+	if err != nil {
+		return Removal{}, err
+	}
+	removal.Unsynced = short.Unsynced
+	removal.Unfetched = convert(short.Unfetched, exportEntry)
+	return removal, nil
 }
 
 // checkCut refuses a cut in an index, which would leave the member's work in all documents valid.

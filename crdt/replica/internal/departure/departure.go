@@ -29,6 +29,7 @@ type Plan struct {
 	Who       commit.Author
 	OneDevice bool
 	Cut       []commit.ID // see RemoveOptions
+	HasKey    bool        // the recovery key can sign the revocation
 	Demotion  bool        // the devices stay members, and can be asked for their attachments later
 }
 
@@ -45,7 +46,11 @@ func (x Plan) Leaving(core *crdt.Doc) roster.List {
 func (x Plan) atStake(core *crdt.Doc, author commit.Author) roster.List {
 	leaving := x.Leaving(core)
 	grants := roster.Everyone(core).Filter(func(m crdt.Device) bool { return leaving.Has(m.Card.Device) })
-	if grants.Highest() < commit.Write || core.Role(author) <= max(leaving.Highest(), commit.Write) {
+	rank := core.Role(author)
+	if x.HasKey && !leaving.Has(author) {
+		rank = commit.Recovery
+	}
+	if grants.Highest() < commit.Write || rank <= max(leaving.Highest(), commit.Write) {
 		return nil
 	}
 	return leaving

@@ -23,8 +23,9 @@ var ErrInWorkspace = errors.New("the document has the members and keepers of its
 // Amending is a change that amends the membership.
 type Amending struct {
 	*stored.Change
-	Core *crdt.Doc
-	last commit.ID // the latest amendment, or zero
+	Core   *crdt.Doc
+	Device commit.Author // this one, even if the recovery key signs
+	last   commit.ID     // the latest amendment, or zero
 	// removes is set once an amendment has ended a grant.
 	removes bool
 }
@@ -80,7 +81,7 @@ func changeInTurn(ctx context.Context, turn stored.Turn, f func(*Amending) error
 		if err := c.MergeHeads(); err != nil {
 			return err
 		}
-		m = Amending{Change: c, Core: c.State.Core}
+		m = Amending{Change: c, Device: d.Set().Author, Core: c.State.Core}
 		refused = f(&m)
 		if m.last == (commit.ID{}) {
 			return nil

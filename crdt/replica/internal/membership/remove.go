@@ -20,21 +20,21 @@ type Effect struct {
 	Removed, Invited, Staying roster.List
 }
 
-// Revoke removes a person, or one device. For cut, see replica.RemoveOptions.
-func (m *Amending) Revoke(who commit.Author, oneDevice bool, cut []commit.ID) (Effect, error) {
+// Revoke removes a person, or one device, and makes grants in the same commit. For cut, see replica.RemoveOptions.
+func (m *Amending) Revoke(who commit.Author, oneDevice bool, cut []commit.ID, grants ...commit.Grant) (Effect, error) {
 	x, err := roster.Target(m.Core, who, oneDevice)
 	if err != nil {
 		return Effect{}, err
 	}
 	before := roster.Of(m.Core)
 	switch named := before.Named(x); {
-	case named.Has(commit.AuthorOf(m.Key)):
+	case named.Has(m.Device):
 		return Effect{}, fmt.Errorf("remove %s from %s: that includes this device, and no member can resign; name one other device, or ask a higher role: %w", who, m.Core.ID(), crdt.ErrRole)
 	case len(named) == 0 && len(cut) == 0:
 		return Effect{}, fmt.Errorf("remove %s from %s: %w", who, m.Core.ID(), ErrRemovedBefore)
 	}
 	x.Cut = cut
-	err = roster.Revoke(m.Core, m.Amend, x, nil)
+	err = roster.Revoke(m.Core, m.Amend, x, grants)
 	return m.EffectOf(x, before), err
 }
 

@@ -47,7 +47,7 @@ func (d *Doc) CommitAs(ctx context.Context, key ed25519.PrivateKey, f func(*memb
 
 	// Build the copy from an archive, and run f on it.
 	s := &stored.State{Blocks: stored.NewBlockCache(d.set.Store)}
-	m := &membership.Amending{Change: &stored.Change{State: s, Key: key, Now: uint64(time.Now().UnixMilli())}}
+	m := &membership.Amending{Device: d.set.Author, Change: &stored.Change{State: s, Key: key, Now: uint64(time.Now().UnixMilli())}}
 	err = d.stored.GuardCopy(func() (err error) {
 		s.Blocks.Keep(a.Blocks...)
 		if s.Core, err = a.Open(commit.AuthorOf(m.Key), s.Blocks); err != nil {

@@ -11,9 +11,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
 // lostDevices returns the devices that recoveries have removed from an index, if this device owns it.
@@ -24,7 +26,8 @@ func lostDevices(index *crdt.Doc, me commit.Author) (lost roster.List) {
 	amendments, everyone := roster.Authority(index), roster.Everyone(index)
 	for i := range amendments.Len() {
 		e := amendments.Entry(i)
-		if x := e.Revocation; x != nil && len(x.Cut) == 0 && index.Role(e.Author) == commit.Recovery {
+		recovers := index.Role(e.Author) == commit.Recovery && !workspace.IsStamped(e.Author, e.Amendment)
+		if x := e.Revocation; recovers && x != nil && len(x.Cut) == 0 {
 			lost = append(lost, everyone.Filter(func(m crdt.Device) bool { return x.Names(m.Card) })...)
 		}
 	}
@@ -79,4 +82,19 @@ func (w *Workspace) Reapply(ctx context.Context, key ed25519.PrivateKey) (applie
 		failed = fmt.Errorf("apply lost work to workspace %s: a member did not send its version of %s; try again: %w", w.index.id, NamesOf(unfetched), stream.ErrUnreachable)
 	}
 	return applied, failed
+}
+
+// RemoveOwner removes another owner from the index, whom only the recovery key outranks.
+func (w *Workspace) RemoveOwner(ctx context.Context, key ed25519.PrivateKey, who commit.Author, oneDevice bool) (e membership.Effect, err error) {
+	if err := cmp.Or(w.index.stored.CheckRemoved(), w.CheckKey(key)); err != nil {
+		return e, err
+	}
+	err = w.index.Recovery().CommitAs(ctx, key, func(m *membership.Amending) (err error) {
+		e, err = m.Revoke(who, oneDevice, nil, w.Team().Handover(m.Device)...)
+		if err != nil {
+			return err
+		}
+		return cmp.Or(m.Rekey(), m.Supply())
+	})
+	return e, err
 }

@@ -185,3 +185,16 @@ func (t *Team) resolve(version string) (known authority.Set, lacks bool) {
 	}
 	return known, lacks
 }
+
+// Handover returns the grants with which the recovery key, in an owner's hands, removes another owner from the index. Its
+// revocations must name an owner. The stamp tells this one from a recovery, after which devices count as lost.
+func (t *Team) Handover(owner commit.Author) []commit.Grant {
+	m, _ := t.Members.Find(owner)
+	return []commit.Grant{m.Grant, t.stamp(t.Recovery, stampPrefix)}
+}
+
+// IsStamped reports whether an amendment has a stamp.
+func IsStamped(author commit.Author, a *commit.Amendment) bool {
+	prefix, _ := stampOf(&authority.Entry{Author: author, Amendment: a})
+	return prefix != ""
+}
