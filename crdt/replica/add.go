@@ -92,6 +92,9 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 	}
 	r.mu.Lock()
 	d = r.add(id, name, on)
+	if h.Arriving {
+		d.place.NoteArriving()
+	}
 	r.mu.Unlock()
 	d.version.noteChange()
 	r.set.NoteChanged()
@@ -135,10 +138,19 @@ func (r *Replica) freeName(name string, id commit.ID) string {
 // obtain adds a private document if it is new, and calls fill to fetch its commits. A new document that stays empty, or
 // turns out to be forged, is removed again.
 func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill func(d *privateDoc, isNew bool) error) (*privateDoc, error) {
+	d, err := r.obtainPart(ctx, id, name, fill)
+	if err != nil {
+		return nil, err
+	}
+	return d, d.place.SetArrived(ctx)
+}
+
+// obtainPart is obtain for a caller that decides itself when a new document has arrived.
+func (r *Replica) obtainPart(ctx context.Context, id commit.ID, name string, fill func(d *privateDoc, isNew bool) error) (*privateDoc, error) {
 	if err := r.dropPlaceholder(ctx, id); err != nil {
 		return nil, err
 	}
-	d, created, err := r.ensure(ctx, id, name, store.History{Private: true})
+	d, created, err := r.ensure(ctx, id, name, store.History{Private: true, Arriving: true})
 	if err != nil {
 		return nil, err
 	}

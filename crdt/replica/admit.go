@@ -68,6 +68,10 @@ func (x *privateShelf) answer(ctx context.Context, st *stream.Stream, from peer.
 		r.set.Counts.Served.Add(1)
 		switch req.Kind {
 		case wire.Survey:
+			if len(req.Ranges) == 0 && d.place.IsArriving() { // it asks whether the whole document is here
+				st.Reply(wire.Unknown)
+				return nil
+			}
 			return d.carrier.AnswerSurvey(ctx, st, req.Ranges)
 		case wire.Push:
 			return d.members.AnswerPush(ctx, st, from, req.Have)

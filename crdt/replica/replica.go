@@ -199,6 +199,10 @@ func (r *Replica) openDocs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	arriving, err := r.store.Arriving(ctx)
+	if err != nil {
+		return err
+	}
 	r.links, err = linked.Open(ctx, linked.Options{
 		Key: r.o.Key, Host: r.o.Host, Store: r.store, Docs: view[linked.Doc]{r}, Logger: r.log, NameSizeMax: NameSizeMax,
 	})
@@ -213,7 +217,10 @@ func (r *Replica) openDocs(ctx context.Context) error {
 	r.spaces = spaces.NewSet(r.set, &r.station, r.mesh, library{r})
 	r.departures = departure.Preparer{Set: r.set, Spaces: r.spaces, Attachments: r.o.Keep.Attachments}
 	for id, name := range names {
-		r.add(id, name, r.shelf(private[id]))
+		d := r.add(id, name, r.shelf(private[id]))
+		if arriving[id] && private[id] {
+			d.place.NoteArriving()
+		}
 	}
 	if len(r.private.byTopic) > 0 {
 		if err := r.mesh.LoadCatalog(ctx); err != nil {

@@ -176,10 +176,11 @@ func (r *Replica) workspaceFor(ctx context.Context, nameOrID string) (*spaces.Wo
 		return w.inner, name
 	}
 	d, id, err := r.find(nameOrID)
-	if err != nil || d != nil {
+	isHere := d != nil && !d.place.IsArriving()
+	if err != nil || isHere {
 		return nil, ""
 	}
-	return r.spaces.Listing(ctx, id), nameOrID
+	return r.spaces.Listing(ctx, id), id.String()
 }
 
 // Unlist gives up a document that is listed but not here, as when only a removed member had it. It returns to the list if

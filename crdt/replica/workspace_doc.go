@@ -65,7 +65,7 @@ func (l library) Create(ctx context.Context, id commit.ID, h store.History) (*sp
 }
 
 func (l library) Obtain(ctx context.Context, id commit.ID, fill func(*spaces.Doc, bool) error) error {
-	_, err := l.r.obtain(ctx, id, "", func(d *privateDoc, isNew bool) error { return fill(d.place, isNew) })
+	_, err := l.r.obtainPart(ctx, id, "", func(d *privateDoc, isNew bool) error { return fill(d.place, isNew) })
 	return err
 }
 

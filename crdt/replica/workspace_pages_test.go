@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -150,5 +151,44 @@ func TestOwnerRemovesTheFounderWithTheKey(t *testing.T) {
 		o.cem.hasWork("acme/plan")
 		hasRoles(t, o.bob.open("acme/plan"), commit.None, commit.Write, commit.Owner, commit.None)
 		phone.isLinkedWith(1, 4) // Ann has lost no device
+	})
+}
+
+func TestPageThatIsArrivingSaysSo(t *testing.T) {
+	const entries = 12
+	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
+		offline(o.bob, o.cem)
+		journal := o.ann.add("journal")
+		for i := range entries {
+			entry := make([]byte, 200_000)
+			rand.Read(entry)
+			edit(t, journal, set(fmt.Sprint(i), entry))
+		}
+		o.bob.nic.SetLine(fabric.Line{Down: 1_000_000})
+		o.bob.SetOnline(true)
+		for d := range o.bob.acme().Watch(o.ctx) {
+			if d.Name == "journal" {
+				break
+			}
+		}
+		o.bob.hasPending("journal:fetch ")
+
+		// Neither a restart nor a second device makes the part pass for the whole.
+		offline(o.ann)
+		bob := o.person(2, replica.Options{Store: o.bob.quit()})
+		o.cem.SetOnline(true)
+		o.connect(bob, o.cem, o.ann)
+		settle()
+		for _, p := range []*person{bob, o.cem} {
+			p.hasPending("journal:fetch ")
+			refuses(t, "open by name", failure(p.Open(o.ctx, "acme/journal")), replica.ErrUnreachable)
+			refuses(t, "open by ID", failure(p.Open(o.ctx, journal.ID().String())), replica.ErrUnreachable)
+		}
+
+		o.ann.SetOnline(true)
+		if got := len(view(t, bob.open("acme/journal"))); got != entries+1 {
+			t.Errorf("the first read has %d keys, want %d", got, entries+1)
+		}
+		bob.hasPending("")
 	})
 }

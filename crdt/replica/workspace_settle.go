@@ -19,7 +19,7 @@ type Need string
 
 // The needs.
 const (
-	NeedFetch   Need = "fetch"                     // the document is not on this device, or is damaged
+	NeedFetch   Need = "fetch"                     // the document is not on this device in full, or is damaged
 	NeedIndex        = Need(workspace.NeedIndex)   // this device lacks a change of members that the document has
 	NeedManager      = Need(workspace.NeedManager) // a manager must amend it, and have the removed member's last edits
 	NeedOwner        = Need(workspace.NeedOwner)   // the same for an owner

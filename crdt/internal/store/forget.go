@@ -24,6 +24,7 @@ func (s *Store) Forget(ctx context.Context, doc commit.ID) error {
 		b.Delete(ctx, key(docsPrefix, doc.String())),
 		b.Delete(ctx, key(privatePrefix, doc.String())),
 		b.Delete(ctx, key(workspacesPrefix, doc.String())),
+		b.Delete(ctx, key(arrivingPrefix, doc.String())),
 		b.Delete(ctx, key(tipsPrefix, doc.String())))
 	if err != nil {
 		return err

@@ -122,6 +122,7 @@ func (s *Store) list(ctx context.Context, q query.Query, yield func(doc commit.I
 // History is the whole content of a log.
 type History struct {
 	Private  bool          // the document has version 2
+	Arriving bool          // the commits have yet to be fetched: see Store.Arriving
 	Base     *crdt.Base    // nil unless the history was compacted
 	Blocks   []block.Block // parents first
 	Heads    []crdt.Head
@@ -143,6 +144,9 @@ func (s *Store) Create(ctx context.Context, doc commit.ID, name string, h Histor
 	}
 	if t.End > 0 {
 		err = b.Put(ctx, key(tipsPrefix, doc.String()), t.encode())
+	}
+	if h.Arriving {
+		err = errors.Join(err, b.Put(ctx, key(arrivingPrefix, doc.String()), nil))
 	}
 	if h.Private {
 		err = errors.Join(err, b.Put(ctx, key(privatePrefix, doc.String()), nil))

@@ -198,6 +198,8 @@ func (m *reporter) Differs(doc commit.ID) (version wire.Digest, differs bool) {
 	switch {
 	case !root.mesh.Circle().Has(m.device):
 		return version, false
+	case root.space.Load().isArriving(doc): // only a pull ends that, even of the same version
+		return version, true
 	case same:
 		c.synced.Store(doc, true)
 		return version, false
@@ -205,7 +207,7 @@ func (m *reporter) Differs(doc commit.ID) (version wire.Digest, differs bool) {
 		return version, true
 	}
 	d := root.space.Load().doc(doc)
-	return version, d == nil || !d.granted.Load()
+	return version, d == nil || !d.isWhole()
 }
 
 func (m *reporter) Pull(ctx context.Context, doc commit.ID) (moved bool, err error) {
@@ -237,20 +239,40 @@ func (m *reporter) pull(ctx context.Context, doc commit.ID) (moved bool, _ error
 	if !c.spaces.station.Online() {
 		return false, netswitch.ErrOffline
 	}
-
-	d := c.rootOf[doc]
-	if doc != d.id {
-		w := &Workspace{d, d.space.Load()}
-		d = w.local(ctx, doc)
-		if d == nil {
-			if err := membersync.CheckOffer(ctx, c.spaces.station, m.peer, doc, c.signer); err != nil {
-				return false, err
-			}
-			return false, w.fetchFrom(ctx, m.peer, doc, c.signer)
-		}
-		if !d.mesh.IsMember(m.peer) { // the index names it, and this copy is older
-			d.carrier.Proven().Add(m.peer)
-		}
+	root := c.rootOf[doc]
+	if doc == root.id {
+		return root.carrier.From(m.peer, c.signer).PullToEnd(ctx)
 	}
-	return d.carrier.From(m.peer, c.signer).PullToEnd(ctx)
+
+	w := &Workspace{root, root.space.Load()}
+	d := w.local(ctx, doc)
+	if d != nil && !d.IsArriving() {
+		return m.pullPage(ctx, d)
+	}
+
+	// A member that reports a version and offers none has only a part, which may hold work all the same.
+	refusal := membersync.CheckOffer(ctx, c.spaces.station, m.peer, doc, c.signer)
+	version, _ := c.spaces.mesh.Reported(m.report, doc)
+	hasPart := station.IsDenied(refusal) && version != wire.Digest{}
+	if refusal != nil && !hasPart {
+		return false, refusal
+	}
+
+	var err error
+	if d == nil {
+		err = w.fetchFrom(ctx, m.peer, doc, c.signer)
+	} else {
+		moved, err = m.pullPage(ctx, d)
+	}
+	if err != nil || hasPart {
+		return moved, err
+	}
+	return moved, w.space.doc(doc).SetArrived(ctx)
+}
+
+func (m *reporter) pullPage(ctx context.Context, d *Doc) (moved bool, _ error) {
+	if !d.mesh.IsMember(m.peer) { // the index names it, and this copy is older
+		d.carrier.Proven().Add(m.peer)
+	}
+	return d.carrier.From(m.peer, m.of.signer).PullToEnd(ctx)
 }

@@ -36,6 +36,8 @@ type Doc struct {
 	members  *membersync.Doc
 	supplier *membership.Supplier
 
+	arriving atomic.Bool
+
 	// The following change while the document is locked.
 	space      atomic.Pointer[space]          // nil for an unrelated document, and before the first load
 	settled    atomic.Pointer[workspace.Team] // the team whose members the document is known to have, or nil

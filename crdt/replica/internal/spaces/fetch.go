@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
@@ -29,7 +30,7 @@ var ErrStaleBase = errors.New("its compacted history lacks changes of membership
 const FetchesMax = syncer.PullsMax - 1
 
 var (
-	errNoSupplier = fmt.Errorf("%w: no connected member or keeper has the document for this device yet; try again when a manager is online, or after a recovery settle the workspace with its key", stream.ErrUnreachable)
+	errNoSupplier = fmt.Errorf("%w: no connected member or keeper has the whole document for this device yet; try again when a manager is online, or after a recovery settle the workspace with its key", stream.ErrUnreachable)
 	ErrForeign    = fmt.Errorf("%w: the entry names a document of another workspace or recovery key", store.ErrUnknown)
 )
 
@@ -54,7 +55,7 @@ func (w *Workspace) await(ctx context.Context, id commit.ID) (*stored.Doc, error
 // lacks reports whether a listed document, or this device's role in it, has yet to arrive.
 func (w *Workspace) lacks(ctx context.Context, id commit.ID) bool {
 	if d := w.local(ctx, id); d != nil {
-		return !d.granted.Load()
+		return !d.isWhole()
 	}
 	return !w.space.isForeign(id)
 }
@@ -90,14 +91,27 @@ func (w *Workspace) fetch(ctx context.Context, id commit.ID) error {
 	}
 
 	err := errNoSupplier
+	denials := 0
 	for _, p := range w.suppliers() {
-		if membersync.CheckOffer(ctx, w.index.station, p, id, nil) != nil {
+		if refusal := membersync.CheckOffer(ctx, w.index.station, p, id, nil); refusal != nil {
+			if station.IsDenied(refusal) {
+				denials++
+			}
 			continue
 		}
 		err = w.fetchFrom(ctx, p, id, nil)
-		if err == nil || errors.Is(err, ErrForeign) {
-			break
+		if err == nil {
+			return w.space.doc(id).SetArrived(ctx)
 		}
+		if errors.Is(err, ErrForeign) {
+			return err
+		}
+	}
+
+	// No member has the whole if, say, its creator was removed while sending it. The parts merge by ordinary sync.
+	d := w.space.doc(id)
+	if d.IsArriving() && d.granted.Load() && denials == w.index.mesh.Circle().Len() {
+		return d.SetArrived(ctx)
 	}
 	return err
 }

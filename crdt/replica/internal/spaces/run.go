@@ -107,7 +107,7 @@ func (w *Workspace) fetchPass(ctx context.Context) error {
 	}
 	defer w.space.fetching.Unlock()
 	return w.workOff(ctx, &w.space.toFetch, FetchesMax, func(l *workspace.Listing, id commit.ID) error {
-		if !l.Has(id) {
+		if !l.Has(id) && !w.space.doc(id).IsArriving() {
 			return nil
 		}
 		return w.fetch(ctx, id)

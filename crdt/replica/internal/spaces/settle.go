@@ -51,7 +51,7 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 		isReader := me.Role == commit.Read && !me.Keeper
 		for _, d := range w.Present(ctx, l) {
 			need, _, err := w.inspect(ctx, d, w.actor(ctx, l))
-			if err != nil {
+			if err != nil || d.IsArriving() {
 				need = NeedFetch
 			}
 			if need == NeedKey && isReader && !l.Has(d.id) { // no owner will hear of it
@@ -123,6 +123,11 @@ func (w *Workspace) settle(ctx context.Context, o SettleOptions, how Depth) (unf
 		}
 		if c.Unfetched(w.index.id) {
 			unfetched = append(unfetched, Entry{w.index.id, w.index.stored.Name()})
+		}
+		if o.Force {
+			if err := w.ForEach(ctx, func(d *Doc) error { return d.SetArrived(ctx) }); err != nil {
+				return err
+			}
 		}
 		return w.TendAll(ctx, o)
 	})

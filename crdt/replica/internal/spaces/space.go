@@ -46,7 +46,7 @@ type Library interface {
 	List() []*Doc
 	// Create adds a private document without a local name.
 	Create(ctx context.Context, id commit.ID, h store.History) (*Doc, error)
-	// Obtain adds an empty one if need be, and calls fill. It removes a new one that stays empty, or turns out forged.
+	// Obtain adds an arriving one if need be, and calls fill. It removes a new one that stays empty, or turns out forged.
 	Obtain(ctx context.Context, id commit.ID, fill func(d *Doc, isNew bool) error) error
 	// Forget deletes a document from the device.
 	Forget(context.Context, *Doc) error
