@@ -63,7 +63,7 @@ const (
 	NeedOwner   = replica.NeedOwner   // an owner must come online
 	NeedKey     = replica.NeedKey     // an owner must call Settle with the recovery key
 	NeedCopy    = replica.NeedCopy    // a demotion or removal has voided its entry: copy its content, and forget it
-	NeedWork    = replica.NeedWork    // it is among Revoked.Unfetched; only Remove reports that
+	NeedWork    = replica.NeedWork    // it was among Revoked.Unfetched on this device, so edits may be void
 )
 
 // PendingDoc is a document that a change of members has not reached.

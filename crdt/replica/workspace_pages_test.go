@@ -192,3 +192,37 @@ func TestPageThatIsArrivingSaysSo(t *testing.T) {
 		bob.hasPending("")
 	})
 }
+
+func TestUnfetchedWorkStaysPending(t *testing.T) {
+	for name, remedy := range map[string]func(*office){
+		"force": func(o *office) { must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{Force: true})) },
+		"the role again": func(o *office) {
+			must.Get(o.ann.acme().Index().InviteCard(o.ctx, o.bob.Card(), commit.Write))
+			must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{}))
+			o.ann.dismiss(o.bob, nil)
+			o.ann.hasWork("acme/plan")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
+				o.pages(1)
+				o.holiday(o.bob, 1000, "acme/plan")
+				o.bob.quit()
+				o.cem.nic.Crash()
+				o.ann.SetOnline(true)
+				o.ann.dismiss(o.bob, nil)
+				o.ann = o.person(1, replica.Options{Store: o.ann.quit()})
+				must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{}))
+				o.ann.hasPending("acme:work p0:work plan:work ")
+
+				// Cem's return shows that only one page has lost anything.
+				o.connect(o.person(3, replica.Options{Store: o.cem.quit()}), o.ann)
+				must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{}))
+				o.ann.hasPending("plan:work ")
+
+				remedy(o)
+				o.ann.hasPending("")
+			})
+		})
+	}
+}

@@ -25,7 +25,7 @@ const (
 	NeedOwner        = Need(workspace.NeedOwner)   // the same for an owner
 	NeedKey          = Need(workspace.NeedKey)     // a removed or demoted member owns it: see SettleOptions.Key
 	NeedCopy    Need = "copy"                      // its entry is void, and this device may not list it: fork it, and forget it
-	NeedWork    Need = "work"                      // it is among Removal.Unfetched; only Remove reports that
+	NeedWork    Need = "work"                      // it was among Removal.Unfetched on this device, so edits may be void
 )
 
 // PendingDoc is a document whose members may differ from those of its workspace.
@@ -53,6 +53,7 @@ type SettleOptions struct {
 	Key *RecoveryKey
 	// Force gives up on commits that will never arrive. It voids those edits of a removed member that only the remover
 	// has. With Key it also ends [NeedIndex], and then undoes any removal that this device has not heard of.
+	// It ends [NeedWork], and takes the part of a document that has arrived for the whole.
 	Force bool
 }
 

@@ -270,9 +270,15 @@ func (c *CatchUp) pull(ctx context.Context, s *source, doc commit.ID) (_ state, 
 }
 
 // Unfetched reports whether an online member's version of a document was wanted, and has not arrived.
-func (c *CatchUp) Unfetched(doc commit.ID) bool {
-	return slices.ContainsFunc(c.sources, func(s *source) bool {
+func (c *CatchUp) Unfetched(doc commit.ID) bool { return len(c.Owing(doc)) > 0 }
+
+// Owing returns those members.
+func (c *CatchUp) Owing(doc commit.ID) (members []Member) {
+	for _, s := range c.sources {
 		missed := s.states[doc] == awaited || s.states[doc] == failed
-		return missed && c.lacks(s, doc)
-	})
+		if missed && c.lacks(s, doc) {
+			members = append(members, s.Member)
+		}
+	}
+	return members
 }

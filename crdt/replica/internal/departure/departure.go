@@ -75,6 +75,7 @@ func (p *Preparer) Prepare(ctx context.Context, x Plan, roots ...*spaces.Doc) (s
 
 	// Only now are the roles and the lists of documents up to date.
 	affected := make(map[*spaces.Doc]roster.List)
+	unfetchedIn := make(map[*spaces.Doc][]spaces.Entry)
 	for _, d := range roots {
 		leaving, _ := stored.Query(ctx, d.Stored(), func(s *stored.State) roster.List { return x.atStake(s.Core, p.Set.Author) }) // the revocation reports any error
 		if len(leaving) == 0 {
@@ -86,7 +87,7 @@ func (p *Preparer) Prepare(ctx context.Context, x Plan, roots ...*spaces.Doc) (s
 			if err != nil {
 				return short, err
 			}
-			short.Unfetched = append(short.Unfetched, unfetched...)
+			unfetchedIn[d] = unfetched
 		}
 	}
 
@@ -96,16 +97,11 @@ func (p *Preparer) Prepare(ctx context.Context, x Plan, roots ...*spaces.Doc) (s
 		if !x.Demotion {
 			p.salvage(salvaging, d, leaving)
 		}
-		if c.Unfetched(d.ID()) || d.LocksWorkOf(ctx, leaving) {
-			short.Unfetched = append(short.Unfetched, spaces.Entry{ID: d.ID(), Name: d.Stored().Name()})
+		unfetched, err := record(ctx, c, d, leaving, unfetchedIn[d])
+		if err != nil {
+			return short, err
 		}
-		if w := d.Indexed(); w != nil {
-			locked, err := w.KeepWork(ctx, leaving)
-			if err != nil {
-				return short, err
-			}
-			short.Unfetched = append(short.Unfetched, locked...)
-		}
+		short.Unfetched = append(short.Unfetched, unfetched...)
 	}
 
 	short.Unfetched = slices.Compact(slices.SortedFunc(slices.Values(short.Unfetched), spaces.Entry.Compare))
@@ -113,6 +109,25 @@ func (p *Preparer) Prepare(ctx context.Context, x Plan, roots ...*spaces.Doc) (s
 		p.Set.Log.Warn("a removal or demotion may void edits that an online device has not sent", "doc", d.ID, "member", x.Who)
 	}
 	return short, ctx.Err()
+}
+
+// record completes the list of a root's unfetched documents. In a workspace it stores that list, and enters the work that
+// has arrived in the index.
+func record(ctx context.Context, c *spaces.CatchUp, root *spaces.Doc, leaving roster.List, unfetched []spaces.Entry) ([]spaces.Entry, error) {
+	if c.Unfetched(root.ID()) || root.LocksWorkOf(ctx, leaving) {
+		unfetched = append(unfetched, spaces.Entry{ID: root.ID(), Name: root.Stored().Name()})
+	}
+	w := root.Indexed()
+	if w == nil {
+		return unfetched, nil
+	}
+
+	locked, err := w.KeepWork(ctx, leaving)
+	if err != nil {
+		return nil, err
+	}
+	unfetched = append(unfetched, locked...)
+	return unfetched, w.RecordUnfetched(ctx, c, leaving, unfetched)
 }
 
 // PrepareCut waits for no commits, since a cut voids all that this node lacks on purpose.

@@ -44,8 +44,8 @@ const (
 	AbsentToo
 )
 
-// catchUp connects package catchup to the replica. A root is a document with members of its own: a single one, or an index.
-type catchUp struct {
+// CatchUp connects package catchup to the replica. A root is a document with members of its own: a single one, or an index.
+type CatchUp struct {
 	*catchup.CatchUp
 	spaces *Set
 	depth  Depth
@@ -59,8 +59,8 @@ type catchUp struct {
 }
 
 // NewCatchUp returns a catch-up, which the caller must End.
-func (x *Set) NewCatchUp(how Depth) *catchUp {
-	return &catchUp{
+func (x *Set) NewCatchUp(how Depth) *CatchUp {
+	return &CatchUp{
 		CatchUp: catchup.New(&x.catchUps), spaces: x, depth: how,
 		members: make(map[commit.Author]*reporter), rootOf: make(map[commit.ID]*Doc),
 	}
@@ -68,7 +68,7 @@ func (x *Set) NewCatchUp(how Depth) *catchUp {
 
 // FetchRoots asks the members of some roots for their versions, and fetches those of the roots. That may show further
 // members, so it takes several rounds.
-func (c *catchUp) FetchRoots(ctx context.Context, roots ...*Doc) error {
+func (c *CatchUp) FetchRoots(ctx context.Context, roots ...*Doc) error {
 	for range roundsMax {
 		var unasked []catchup.Member
 		for _, d := range roots {
@@ -84,7 +84,7 @@ func (c *catchUp) FetchRoots(ctx context.Context, roots ...*Doc) error {
 }
 
 // addMembers notes the members of a root, and returns the new ones.
-func (c *catchUp) addMembers(ctx context.Context, root *Doc) (added []catchup.Member) {
+func (c *CatchUp) addMembers(ctx context.Context, root *Doc) (added []catchup.Member) {
 	var members, leaving roster.List
 	_ = root.stored.Use(ctx, func(s *stored.State) error { // the change that follows gets the same error
 		members = roster.Of(s.Core)
@@ -111,7 +111,7 @@ func (c *catchUp) addMembers(ctx context.Context, root *Doc) (added []catchup.Me
 }
 
 // FetchDocs fetches the documents of a workspace after its index, and returns those that have not arrived.
-func (c *catchUp) FetchDocs(ctx context.Context, w *Workspace) (unfetched []Entry, _ error) {
+func (c *CatchUp) FetchDocs(ctx context.Context, w *Workspace) (unfetched []Entry, _ error) {
 	l, err := w.listing(ctx)
 	if err != nil {
 		return nil, err
@@ -130,15 +130,29 @@ func (c *catchUp) FetchDocs(ctx context.Context, w *Workspace) (unfetched []Entr
 	return unfetched, err
 }
 
+// owing returns the online members whose versions of a document have not arrived.
+func (c *CatchUp) owing(doc commit.ID) (devices []commit.Author) {
+	for _, m := range c.Owing(doc) {
+		devices = append(devices, m.(*reporter).device)
+	}
+	return devices
+}
+
+// hasVersionOf reports whether a member has reported, and its version of a document is here.
+func (c *CatchUp) hasVersionOf(device commit.Author, doc commit.ID) bool {
+	m := c.members[device]
+	return m != nil && m.reported && !slices.Contains(c.owing(doc), device)
+}
+
 // IsUnsynced reports whether a root has other members, and none of them has confirmed or sent its version.
-func (c *catchUp) IsUnsynced(root *Doc) bool {
+func (c *CatchUp) IsUnsynced(root *Doc) bool {
 	_, synced := c.synced.Load(root.id)
 	return !synced && root.mesh.Circle().Len() > 0
 }
 
 // reporter implements catchup.Member.
 type reporter struct {
-	of     *catchUp
+	of     *CatchUp
 	device commit.Author
 	peer   peer.ID
 	leaves bool

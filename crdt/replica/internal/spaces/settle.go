@@ -34,7 +34,7 @@ const (
 	NeedOwner        = Need(workspace.NeedOwner)   // the same for an owner
 	NeedKey          = Need(workspace.NeedKey)     // a removed or demoted member owns it: see SettleOptions.Key
 	NeedCopy    Need = "copy"                      // its entry is void, and this device may not list it: fork it, and forget it
-	NeedWork    Need = "work"                      // it is among Removal.Unfetched; only Remove reports that
+	NeedWork    Need = "work"                      // it was among Removal.Unfetched on this device, so edits may be void
 )
 
 // PendingDoc is a document whose members may differ from those of its workspace.
@@ -66,13 +66,15 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 				list = append(list, PendingDoc{entryOf(l, id), NeedFetch})
 			}
 		}
-		return cmp.Or(ctx.Err(), w.index.stored.CheckRemoved())
+		work, err := w.pendingWork(ctx, l)
+		list = append(list, work...)
+		return cmp.Or(ctx.Err(), err, w.index.stored.CheckRemoved())
 	})
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(list, func(a, b PendingDoc) int { return a.Compare(b.Entry) })
-	return list, nil
+	slices.SortStableFunc(list, func(a, b PendingDoc) int { return a.Compare(b.Entry) })
+	return slices.Compact(list), nil
 }
 
 // VoidRemovals returns the members that this device has removed or demoted in vain, as when another manager has promoted
@@ -129,7 +131,10 @@ func (w *Workspace) settle(ctx context.Context, o SettleOptions, how Depth) (unf
 				return err
 			}
 		}
-		return w.TendAll(ctx, o)
+		if err := w.TendAll(ctx, o); err != nil {
+			return err
+		}
+		return w.dropUnfetched(ctx, c, o)
 	})
 	return unfetched, err
 }
@@ -141,10 +146,12 @@ func (w *Workspace) PendingWith(ctx context.Context, docs []Entry, need Need) ([
 		return nil, err
 	}
 	for _, d := range docs {
-		list = append(list, PendingDoc{d, need})
+		if more := (PendingDoc{d, need}); !slices.Contains(list, more) {
+			list = append(list, more)
+		}
 	}
 	slices.SortStableFunc(list, func(a, b PendingDoc) int { return a.Compare(b.Entry) })
-	return slices.Compact(list), nil
+	return list, nil
 }
 
 // CheckKey refuses a recovery key that this device cannot use. Nil passes.

@@ -3,8 +3,12 @@ package spaces
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/inspect"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
@@ -41,4 +45,80 @@ func (w *Workspace) KeepWork(ctx context.Context, leaving roster.List) (locked [
 		return nil, err
 	}
 	return locked, nil
+}
+
+// RecordUnfetched keeps the documents pending in which a departure may void work, in place of earlier records about these
+// devices. It precedes the revocation, so that no crash hides the loss.
+func (w *Workspace) RecordUnfetched(ctx context.Context, c *CatchUp, leaving roster.List, docs []Entry) error {
+	turn, err := w.index.stored.TakeTurn(ctx) // the turn keeps out Forget
+	if err != nil {
+		return err
+	}
+	defer turn.End()
+	old, err := w.index.set.Store.Unfetched(ctx, w.index.id)
+	if err != nil {
+		return err
+	}
+
+	// A reader's work has been void since the demotion, whose records stay.
+	writers := leaving.Filter(func(m crdt.Device) bool { return m.Role >= commit.Write })
+	old = slices.DeleteFunc(old, func(u store.Unfetched) bool { return !writers.Has(u.Device) })
+	var now []store.Unfetched
+	for _, d := range docs {
+		for _, m := range writers {
+			now = append(now, store.Unfetched{Doc: d.ID, Device: m.Card.Device, Amendments: w.Team().Amendments(), From: c.owing(d.ID)})
+		}
+	}
+	return w.index.set.Store.ReplaceUnfetched(ctx, w.index.id, old, now)
+}
+
+// pendingWork returns the documents of those records that still hold.
+func (w *Workspace) pendingWork(ctx context.Context, l *workspace.Listing) (list []PendingDoc, _ error) {
+	records, err := w.index.set.Store.Unfetched(ctx, w.index.id)
+	for _, u := range records {
+		switch {
+		case w.Team().LetsWrite(u.Device, u.Amendments):
+		case u.Doc == w.index.id:
+			list = append(list, PendingDoc{Entry{u.Doc, w.index.stored.Name()}, NeedWork})
+		case l.Has(u.Doc) || w.space.doc(u.Doc) != nil:
+			list = append(list, PendingDoc{entryOf(l, u.Doc), NeedWork})
+		}
+	}
+	return list, err
+}
+
+// dropUnfetched deletes the records that a catch-up has shown to be harmless, or with Force all.
+func (w *Workspace) dropUnfetched(ctx context.Context, c *CatchUp, o SettleOptions) error {
+	records, err := w.index.set.Store.Unfetched(ctx, w.index.id)
+	if err != nil {
+		return err
+	}
+	if !o.Force {
+		records = slices.DeleteFunc(records, func(u store.Unfetched) bool { return !w.isHarmless(ctx, c, u) })
+	}
+	return w.index.set.Store.ReplaceUnfetched(ctx, w.index.id, records, nil)
+}
+
+// isHarmless reports whether the members of a record have now sent their versions, and no edit of its device is void.
+func (w *Workspace) isHarmless(ctx context.Context, c *CatchUp, u store.Unfetched) bool {
+	d := w.index
+	if u.Doc != d.id {
+		d = w.space.doc(u.Doc)
+	}
+	owes := func(member commit.Author) bool { return !c.hasVersionOf(member, u.Doc) }
+	if d == nil || slices.ContainsFunc(u.From, owes) {
+		return false
+	}
+
+	harmless, _ := stored.Query(ctx, d.stored, func(s *stored.State) bool { // a damaged document stays pending
+		isLost := func(id commit.ID) bool {
+			if author, _ := s.Core.AuthorOf(id); author != u.Device {
+				return false
+			}
+			edits, err := inspect.Edits(s.Core, id)
+			return edits || err != nil
+		}
+		return s.Core.Locked() == 0 && !slices.ContainsFunc(inspect.Void(s.Core), isLost)
+	})
+	return harmless
 }

@@ -146,6 +146,9 @@ func incomplete(workspace string, s control.WorkspaceStatus) error {
 	case replica.NeedCopy:
 		hint = fmt.Sprintf("a demotion or removal has voided the document's entry; save its content: p2pnode doc fork --private %[1]s NEW; "+
 			"then: p2pnode doc forget %[1]s", s.Pending[0].ID)
+	case replica.NeedWork:
+		hint = "a removed member's last edits may be void; once all devices are online: p2pnode workspace settle WORKSPACE; " +
+			"if the document stays, make the member a writer, settle, and repeat the change; to give the edits up, settle with --force"
 	case replica.NeedFetch:
 		hint = "keep the daemon running; after a recovery: p2pnode workspace settle WORKSPACE --key-file FILE; " +
 			"to give up a document that no member has: p2pnode workspace unlist WORKSPACE NAME"
