@@ -1,6 +1,6 @@
 // Package catchup fetches the versions of documents that online members report. A removal or demotion needs them first,
 // since it voids the commits of its target that it has not seen. The package decides whom to wait for, and for how long.
-// Package replica does the asking and pulling, as a [Member].
+// Package spaces does the asking and pulling, as a [Member].
 //
 // Each member reports once, and one whole pull covers a reported version. So later edits prolong nothing.
 //
@@ -117,12 +117,18 @@ func share(ctx context.Context, limit time.Duration) time.Duration {
 
 // Ask adds those members that are online.
 func (c *CatchUp) Ask(ctx context.Context, members []Member) {
-	ctx, cancel := Within(ctx, patience)
+	ctx, cancel := Within(ctx, leavingTime)
 	defer cancel()
 	var asks errgroup.Group
 	asks.SetLimit(asksMax)
 	for _, m := range members {
 		asks.Go(func() error {
+			if ctx.Err() != nil { // hundreds of absent members have used up the time
+				c.Skip([]Member{m})
+				return nil
+			}
+			ctx, cancel := context.WithTimeout(ctx, patience)
+			defer cancel()
 			defer keepAlive(ctx, m)()
 			if m.Ask(ctx) {
 				c.mu.Lock()
@@ -133,6 +139,15 @@ func (c *CatchUp) Ask(ctx context.Context, members []Member) {
 		})
 	}
 	_ = asks.Wait() // none fails
+}
+
+// Skip adds members that a limit keeps from being asked. They may be online, so their versions count as unfetched.
+func (c *CatchUp) Skip(members []Member) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range members {
+		c.sources = append(c.sources, &source{Member: m, states: make(map[commit.ID]state), givenUp: true})
+	}
 }
 
 func keepAlive(ctx context.Context, to Connection) (stop func()) {

@@ -32,6 +32,9 @@ import (
 // roundsMax limits the rounds in which members are asked, whose answers may name further ones.
 const roundsMax = 4
 
+// absentDialTime covers a handshake of four round trips of 400 ms, for a member who has just returned.
+const absentDialTime = 2 * time.Second
+
 // Depth says how hard a catch-up looks for commits.
 type Depth int
 
@@ -80,7 +83,12 @@ func (c *CatchUp) FetchRoots(ctx context.Context, roots ...*Doc) error {
 			return err
 		}
 	}
-	return nil
+
+	// Any further members stay unasked, which must not pass for their having nothing.
+	for _, d := range roots {
+		c.Skip(c.addMembers(ctx, d))
+	}
+	return c.Fetch(ctx, slices.Collect(maps.Keys(c.rootOf)))
 }
 
 // addMembers notes the members of a root, and returns the new ones.
@@ -173,11 +181,21 @@ func (m *reporter) Dial(ctx context.Context) {
 	}
 }
 
+// dialFirst spares a member who is known to be away the search, which would delay every removal.
+func (m *reporter) dialFirst(ctx context.Context) {
+	if m.of.spaces.mesh.IsAbsent(m.device) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, absentDialTime)
+		defer cancel()
+	}
+	m.Dial(ctx)
+}
+
 func (m *reporter) KeepAlive(ctx context.Context) { m.of.spaces.mesh.KeepAlive(ctx, m.device) }
 
 func (m *reporter) Ask(ctx context.Context) (online bool) {
 	if m.of.depth == AbsentToo {
-		m.Dial(ctx)
+		m.dialFirst(ctx)
 	}
 	if !m.isConnected() {
 		return false
