@@ -42,11 +42,16 @@ type lab struct {
 
 func inLab(t *testing.T, f func(l *lab)) {
 	t.Helper()
+	inLabWith(t, oneWay, f)
+}
+
+func inLabWith(t *testing.T, latency time.Duration, f func(l *lab)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 		defer cancel()
 		l := &lab{t: t, ctx: ctx}
-		l.net = fabric.New(fabric.Options{Latency: func(a, b netip.Addr) time.Duration { return oneWay }, Seed: 1})
+		l.net = fabric.New(fabric.Options{Latency: func(a, b netip.Addr) time.Duration { return latency }, Seed: 1})
 		defer func() {
 			for _, end := range slices.Backward(l.ends) {
 				end()
@@ -107,6 +112,14 @@ func (l *lab) person(n byte, o replica.Options) *person {
 	if p.store == nil {
 		p.store = memory()
 	}
+	p.run(n, o)
+	return p
+}
+
+// run opens and runs a replica on the n-th person's host and store.
+func (p *person) run(n byte, o replica.Options) {
+	l := p.l
+	l.t.Helper()
 	o.Key, o.Store, o.Host, o.Judge = keyOf(n), p.store, p.host, p.judge
 	o.Topics = &station{hub: &l.hub, host: p.host}
 	if locator, ok := o.Locator.(*dialOnly); ok {
@@ -132,7 +145,6 @@ func (l *lab) person(n byte, o replica.Options) *person {
 	})
 	l.ends = append(l.ends, p.stop)
 	synctest.Wait()
-	return p
 }
 
 // connect connects people to each other, and disconnect does the opposite.

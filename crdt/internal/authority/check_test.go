@@ -10,7 +10,6 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/recovery"
 )
 
 func TestCheck(t *testing.T) {

@@ -1,0 +1,389 @@
+package replica_test
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/testground/fabric"
+)
+
+// The histories of package workspace try its rules, one write at a time. These have whole replicas in virtual time, and so
+// also try the waits and limits. A seed fixes the steps, but not the order of goroutines. They use only calls that
+// release 0.5.0 has too.
+
+var (
+	teamHistories = flag.Uint64("histories", testbed.Size[uint64](3, 20), "the number of seeded histories of a workspace")
+	teamSeed      = flag.Uint64("histories.first", 0, "the seed of the first")
+)
+
+// story is one history. Person 0 owns the workspace, 1 manages it, and 2 and 3 begin as writers.
+type story struct {
+	*lab
+	rand    *rand.Rand
+	key     replica.RecoveryKey
+	people  []*person
+	pages   []commit.ID
+	guests  byte
+	notes   []*note
+	changes []*roleChange
+	trace   []string
+}
+
+// note is an edit that sets a key of its own.
+type note struct {
+	page   commit.ID
+	key    string
+	author int
+	judged bool // a removal or demotion of its author has followed
+}
+
+// roleChange is a removal or demotion.
+type roleChange struct {
+	commit     commit.ID
+	target     int
+	concurrent bool    // with another of the same target
+	promised   []*note // that an online member had, in a page that the call has not named
+}
+
+func TestWorkspaceHistories(t *testing.T) {
+	promised := 0
+	for seed := *teamSeed; seed < *teamSeed+*teamHistories; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			s := &story{rand: rand.New(rand.NewPCG(seed, 0)), key: replica.NewRecoveryKey()}
+			defer func() {
+				if t.Failed() {
+					t.Logf("-histories.first %d:\n%s", seed, strings.Join(s.trace, "\n"))
+				}
+			}()
+			latency := choose(s, 5*time.Millisecond, 40*time.Millisecond, 300*time.Millisecond)
+			inLabWith(t, latency, func(l *lab) {
+				s.begin(l)
+				for range 10 {
+					s.step()
+				}
+				s.heal()
+				promised += s.check()
+			})
+		})
+	}
+	t.Logf("%d edits have outlasted a removal or demotion as promised", promised)
+}
+
+func choose[T any](s *story, list ...T) T { return list[s.rand.IntN(len(list))] }
+
+func (s *story) log(format string, args ...any) {
+	s.trace = append(s.trace, time.Now().Format("04:05 ")+fmt.Sprintf(format, args...))
+}
+
+// done reports whether a step has succeeded. The rules may refuse it; any other error is a failure.
+func (s *story) done(err error) bool {
+	s.t.Helper()
+	refusals := []error{nil, crdt.ErrRole, crdt.ErrLocked, crdt.ErrMember, replica.ErrHeld, replica.ErrUnknown, replica.ErrEmpty}
+	if !slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) }) {
+		s.t.Fatal(err)
+	}
+	return err == nil
+}
+
+func (s *story) begin(l *lab) {
+	s.lab = l
+	for n := range byte(4) {
+		s.people = append(s.people, s.dialling(n+1, nil))
+	}
+	members := []commit.Grant{grantTo(2, commit.Manage), grantTo(3, commit.Write), grantTo(4, commit.Write)}
+	must.Get(s.people[0].CreateWorkspace(s.ctx, "acme", replica.PrivateOptions{Recovery: s.key.Card(), Members: members}))
+	for _, p := range s.people[1:] {
+		s.people[0].carry("acme", p)
+	}
+	s.connect(s.people...)
+	s.create(choose(s, 0, 2, 2))
+	time.Sleep(10 * time.Second) // of virtual time, as all waits here
+}
+
+func (s *story) step() {
+	anyone, manager, writer := s.rand.IntN(4), s.rand.IntN(2), choose(s, 2, 2, 3)
+	switch n := s.rand.IntN(100); {
+	case n < 20:
+		s.write(writer)
+	case n < 25:
+		s.create(anyone)
+	case n < 35:
+		s.setOnline(anyone, !s.people[anyone].Online())
+	case n < 43:
+		s.slowDown(anyone)
+	case n < 53:
+		s.restart(anyone)
+	case n < 57:
+		s.hostGuests(manager)
+	case n < 66:
+		s.compact(manager)
+	case n < 75:
+		s.invite(manager, writer)
+	case n < 86:
+		s.revoke(manager, writer)
+	default: // a holiday, after which the manager acts at once
+		s.setOnline(manager, false)
+		s.write(writer)
+		time.Sleep(5 * time.Second)
+		s.setOnline(writer, choose(s, true, false))
+		s.slowDown(manager)
+		s.setOnline(manager, true)
+		s.revoke(manager, writer)
+	}
+	time.Sleep(choose(s, 0, time.Second, 8*time.Second))
+}
+
+func (s *story) setOnline(who int, online bool) {
+	s.log("%d is online: %t", who, online)
+	s.people[who].SetOnline(online)
+}
+
+func (s *story) slowDown(who int) {
+	line := choose(s, fabric.Line{Down: 24_000}, fabric.Line{Down: 24_000, Up: 24_000}, fabric.Line{Down: 2_000_000})
+	s.log("%d has %d bit/s down, %d up", who, line.Down, line.Up)
+	s.people[who].nic.SetLine(line)
+}
+
+func (s *story) restart(who int) {
+	s.log("%d restarts", who)
+	p := s.people[who]
+	p.stop()
+	p.run(byte(who+1), replica.Options{Locator: new(dialOnly)})
+}
+
+func (s *story) create(who int) {
+	d, err := s.people[who].acme().Create(s.ctx, fmt.Sprint("page", len(s.pages)))
+	if s.done(err) {
+		s.log("%d creates page%d", who, len(s.pages))
+		s.pages = append(s.pages, d.ID())
+	}
+}
+
+// put sets a key in a person's copy of a page, if the person has one and may write.
+func (s *story) put(who int, page commit.ID, key string, value any) bool {
+	d, err := s.people[who].Lookup(page)
+	if err == nil {
+		_, err = d.Update(s.ctx, func(tx *crdt.Tx) error { tx.Set(key, value); return nil })
+	}
+	return s.done(err)
+}
+
+func (s *story) write(who int) {
+	n := &note{page: choose(s, s.pages...), key: fmt.Sprint("note", len(s.notes)), author: who}
+	text := make([]byte, choose(s, 10, 30_000)) // the latter takes ten seconds on a slow line
+	rand.NewChaCha8([32]byte{byte(len(s.notes))}).Read(text)
+	if s.put(who, n.page, n.key, text) {
+		s.log("%d writes %s of %d bytes in page%d", who, n.key, len(text), slices.Index(s.pages, n.page))
+		s.notes = append(s.notes, n)
+	}
+}
+
+// hostGuests lets readers come and go, now and then many.
+func (s *story) hostGuests(who int) {
+	count := 1
+	if s.rand.IntN(20) == 0 {
+		count = 12
+	}
+	s.log("%d hosts %d guests", who, count)
+	for range count {
+		s.guests++
+		card := deviceOf(10+s.guests, 10+s.guests)
+		w := s.people[who].acme()
+		s.done(failure(w.Index().InviteCard(s.ctx, card, commit.Read)))
+		_, _, err := w.Remove(s.ctx, card.Device, replica.WorkspaceRemoveOptions{})
+		s.done(err)
+	}
+}
+
+// compact gives a page enough commits for a horizon, and has the managers drop its history if all writers vote.
+func (s *story) compact(who int) {
+	page := choose(s, s.pages...)
+	online := s.people[who].Online()
+	s.people[who].SetOnline(false) // one bundle is cheaper than a message for each commit
+	for i := range 12 {
+		if !s.put(who, page, "filler", i) {
+			break
+		}
+	}
+	s.people[who].SetOnline(online)
+
+	for i, p := range []int{who, who, 1 - who} {
+		if d, err := s.people[p].Lookup(page); err == nil {
+			c, err := d.CompactNow(s.ctx)
+			s.done(err)
+			s.log("%d compacts page%d by %d commits", p, slices.Index(s.pages, page), c.Forgotten)
+		}
+		if i == 0 {
+			time.Sleep(15 * time.Second)
+		}
+	}
+}
+
+func (s *story) invite(by, target int) {
+	s.log("%d makes %d a writer", by, target)
+	s.done(failure(s.people[by].acme().Index().InviteCard(s.ctx, s.people[target].Card(), commit.Write)))
+}
+
+// role returns one person's role in another's index.
+func (s *story) role(in, of int) commit.Role {
+	return must.Get(s.people[in].acme().Index().Role(s.ctx, s.people[of].Author()))
+}
+
+func (s *story) shows(who int, n *note) bool {
+	d, err := s.people[who].Lookup(n.page)
+	if err != nil {
+		return false
+	}
+	_, ok, _ := d.Get(s.ctx, n.key)
+	return ok
+}
+
+// reachable returns the notes of a target that the remover has, or that a member who is online with it has.
+func (s *story) reachable(by, target int) (notes []*note) {
+	synctest.Wait()
+	for who, p := range s.people {
+		isMember := min(s.role(0, who), s.role(1, who), s.role(who, who)) > commit.None
+		_, removed := p.acme().Index().Removed()
+		isReached := isMember && !removed && p.Online() && s.people[by].Online()
+		for _, n := range s.notes {
+			if (who == by || isReached) && n.author == target && !n.judged && s.shows(who, n) && !slices.Contains(notes, n) {
+				notes = append(notes, n)
+			}
+		}
+	}
+	return notes
+}
+
+func (s *story) revoke(by, target int) {
+	x := &roleChange{target: target}
+	if min(s.role(0, target), s.role(1, target)) >= commit.Write { // or they may be void already
+		x.promised = s.reachable(by, target)
+	}
+	role := choose(s, commit.None, commit.Read)
+	index := s.people[by].acme().Index()
+	s.log("%d gives %d the role %s", by, target, role)
+
+	var err error
+	x.commit, err = index.SetRole(s.ctx, s.people[target].Author(), role)
+	if x.commit == (commit.ID{}) {
+		s.done(err)
+		return
+	}
+	if err != nil { // the change is made, and the error names pages
+		s.log("%v", err)
+		x.promised = slices.DeleteFunc(x.promised, func(n *note) bool {
+			name := fmt.Sprint("page", slices.Index(s.pages, n.page))
+			return strings.Contains(err.Error(), name) || strings.Contains(err.Error(), n.page.String())
+		})
+	}
+
+	for _, n := range s.notes {
+		n.judged = n.judged || n.author == target
+	}
+	for _, earlier := range s.changes {
+		if earlier.target == target && !must.Get(index.Has(s.ctx, earlier.commit)) {
+			earlier.concurrent = true
+			x.concurrent = true
+		}
+	}
+	s.changes = append(s.changes, x)
+}
+
+func (s *story) members() (list []int) {
+	for who := range s.people {
+		if s.role(0, who) > commit.None {
+			list = append(list, who)
+		}
+	}
+	return list
+}
+
+// heal brings everybody online, and takes the manual's steps until nothing is pending. No device is lost, so none forces.
+func (s *story) heal() {
+	s.log("all are back")
+	for _, p := range s.people {
+		p.nic.SetLine(fabric.Line{})
+		p.SetOnline(true)
+	}
+	for range 8 {
+		time.Sleep(15 * time.Second)
+		must.Get(s.people[0].acme().Settle(s.ctx, replica.SettleOptions{Key: &s.key}))
+		time.Sleep(5 * time.Second)
+
+		complete := true
+		for _, who := range s.members() {
+			pending, err := s.people[who].acme().Pending(s.ctx)
+			complete = s.done(err) && complete && len(pending) == 0
+			for _, d := range pending {
+				s.remedy(who, d)
+			}
+		}
+		if complete && s.agree() {
+			return
+		}
+	}
+	s.t.Error("the documented steps leave a page incomplete")
+}
+
+func (s *story) remedy(who int, d replica.PendingDoc) {
+	s.log("%d needs %s for page%d", who, d.Need, slices.Index(s.pages, d.ID))
+	p := s.people[who]
+	has := func(member int) bool { return failure(s.people[member].Lookup(d.ID)) == nil }
+	switch d.Need {
+	case replica.NeedFetch:
+		if !slices.ContainsFunc(s.members(), has) {
+			s.done(p.acme().Unlist(s.ctx, d.ID.String()))
+		}
+	case replica.NeedCopy:
+		s.done(p.Forget(s.ctx, d.ID.String()))
+	case "work":
+		for _, x := range s.changes {
+			s.invite(who, x.target)
+		}
+	}
+}
+
+// agree reports whether all members have the owner's version of each page that the owner has.
+func (s *story) agree() bool {
+	for i, page := range s.pages {
+		own, err := s.people[0].Lookup(page)
+		if err != nil {
+			continue
+		}
+		for _, who := range s.members() {
+			if d, err := s.people[who].Lookup(page); err != nil || !same(s.t, own, d) {
+				s.log("%d differs in page%d", who, i)
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// check returns the number of edits that had to stay.
+func (s *story) check() (promised int) {
+	for _, x := range s.changes {
+		if x.concurrent {
+			continue
+		}
+		promised += len(x.promised)
+		for _, n := range x.promised {
+			if !s.shows(0, n) {
+				s.t.Errorf("%s is void, although an online member had it", n.key)
+			}
+		}
+	}
+	return promised
+}
