@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -70,30 +71,29 @@ func TestCostsDoNotGrowWithAWorkspace(t *testing.T) {
 	defer r.Close()
 	w := must.Get(r.CreateWorkspace(t.Context(), "acme", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card()}))
 	count := byte(1)
-	addPage := func() {
+	addPage := func() uint64 {
 		count++
-		must.Get(w.Create(t.Context(), fmt.Sprint(count)))
+		return allocations(func() { must.Get(w.Create(t.Context(), fmt.Sprint(count))) })
 	}
-	hostGuest := func() {
+	// Only the pages count. The index has a key for each removal, and a guest gets them all.
+	hostGuest := func() uint64 {
 		count++
 		must.Get(w.Index().InviteCard(t.Context(), deviceOf(count, count), commit.Read))
-		_, _, err := w.Remove(t.Context(), authorOf(count), replica.WorkspaceRemoveOptions{})
-		must.Succeed(t, err)
+		must.Get(w.Index().SetRole(t.Context(), authorOf(count), commit.None))
+		return allocations(func() { must.Get(w.Settle(t.Context(), replica.SettleOptions{})) })
 	}
-	staysCheap := func(what string, times int, f func()) {
-		early := testing.AllocsPerRun(2, f)
+	staysCheap := func(what string, times int, f func() uint64) {
+		early := min(f(), f())
 		for range times {
 			f()
 		}
-		if late := testing.AllocsPerRun(2, f); late > 1.3*early {
-			t.Errorf("%s takes %.0f allocations at first, and %.0f after %d more", what, early, late, times)
+		if late := min(f(), f()); late > early*5/4 {
+			t.Errorf("%s takes %d allocations at first, and %d after %d more", what, early, late, times)
 		}
 	}
 
-	for range 8 {
-		addPage()
-	}
-	staysCheap("a guest", 8, hostGuest)
+	addPage()
+	staysCheap("a guest", 20, hostGuest)
 	staysCheap("a page", 100, addPage)
 }
 
@@ -138,6 +138,7 @@ func TestOwnerRemovesTheFounderWithTheKey(t *testing.T) {
 	inOffice(t, commit.Write, commit.Owner, func(t *testing.T, o *office) {
 		phone := o.person(4, replica.Options{})
 		link(o.lab, o.ann, phone)
+		o.cem = o.dialling(3, o.cem.quit())
 		o.connect(phone, o.cem)
 		settle()
 		offline(o.cem)
@@ -241,4 +242,12 @@ func TestRemovalDialsAnAbsentMemberBriefly(t *testing.T) {
 			t.Errorf("the removal took %s", took)
 		}
 	})
+}
+
+func allocations(f func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return after.Mallocs - before.Mallocs
 }

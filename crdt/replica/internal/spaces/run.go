@@ -126,10 +126,15 @@ func (w *Workspace) tendPass(ctx context.Context) error {
 	}
 
 	err := w.workOff(ctx, &w.space.toTend, TendsMax, func(_ *workspace.Listing, id commit.ID) error {
-		if d := w.local(ctx, id); d != nil {
-			return w.tendIntact(ctx, d, SettleOptions{})
+		d := w.local(ctx, id)
+		if d == nil {
+			return nil
 		}
-		return nil
+		err := w.tendIntact(ctx, d, SettleOptions{})
+		if d.settled.Load() != w.Team() { // it may wait for something that is no commit, such as a rebuild
+			w.space.toTend.add(id)
+		}
+		return err
 	})
 	return cmp.Or(err, listErr)
 }

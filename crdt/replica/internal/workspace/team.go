@@ -176,10 +176,10 @@ func (t *Team) resolve(version string) (known authority.Set, lacks bool) {
 	if err != nil || len(refs)%refSize != 0 {
 		return "", false
 	}
-	for encoded := range slices.Chunk(refs, refSize) {
-		if i, ok := t.numbers[ref(encoded)]; ok {
+	for ; len(refs) > 0; refs = refs[refSize:] {
+		if i, ok := t.numbers[ref(refs)]; ok {
 			known = known.Union(t.amendments.Entry(i).Past())
-		} else if slices.ContainsFunc(t.Members, ref(encoded).isBy) {
+		} else if slices.ContainsFunc(t.Members, ref(refs).isBy) {
 			lacks = true
 		}
 	}
