@@ -67,6 +67,33 @@ var documentLayers = map[string]string{
 	"compact":         "history rules core edit compact/witness compact/voting",
 }
 
+// replicaLayers is the same for the layers below crdt/replica/internal. The other packages there lie below all of them.
+var replicaLayers = map[string]string{
+	"stored":     "",
+	"station":    "stored",
+	"candidate":  "stored",
+	"carrier":    "stored station candidate",
+	"topicsync":  "stored station carrier",
+	"meshsync":   "stored station carrier",
+	"membersync": "stored station carrier meshsync",
+	"membership": "stored station carrier meshsync membersync",
+	"compaction": "stored membersync",
+	"recovery":   "stored station membersync membership",
+	"spaces":     "stored station carrier meshsync membersync membership recovery",
+	"departure":  "stored membersync spaces",
+}
+
+// crossesReplicaLayers reports whether replicaLayers forbids an import.
+func crossesReplicaLayers(from, to string) bool {
+	const folder = "crdt/replica/internal/"
+	if !strings.HasPrefix(from, folder) || !strings.HasPrefix(to, folder) {
+		return false
+	}
+	name := strings.TrimPrefix(to, folder)
+	_, isLayer := replicaLayers[name]
+	return isLayer && !slices.Contains(strings.Fields(replicaLayers[strings.TrimPrefix(from, folder)]), name)
+}
+
 // documentPackages returns the folders of documentLayers.
 func documentPackages() (list []string) {
 	for name := range documentLayers {
@@ -219,6 +246,9 @@ func checkImports(t *testing.T, path, pkg string, f *ast.File) {
 		}
 		if crossesDocumentLayers(pkg, to) {
 			t.Errorf("%s imports %s, which documentLayers does not allow", path, to)
+		}
+		if crossesReplicaLayers(pkg, to) {
+			t.Errorf("%s imports %s, which replicaLayers does not allow", path, to)
 		}
 		for _, p := range prohibitions {
 			if within(pkg, p.from) && within(to, p.to) {

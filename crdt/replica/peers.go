@@ -2,12 +2,15 @@ package replica
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 // Locator connects the members of private documents. A member's peer ID follows from the roster. Its addresses are
@@ -43,3 +46,14 @@ func (d *Doc) forgetPeers(ctx context.Context) {
 		d.replica.log.Info("forget peers of document", "doc", d.id, "err", err)
 	}
 }
+
+// StatusError is a peer's refusal of a request.
+type StatusError struct {
+	Peer   peer.ID
+	Status wire.Status
+}
+
+func (e *StatusError) Error() string { return fmt.Sprintf("peer %s answers: %s", e.Peer, e.Status) }
+
+// Is lets the layers below this package test the status.
+func (e *StatusError) Is(target error) bool { return target == station.Status(e.Status) }

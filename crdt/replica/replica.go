@@ -9,26 +9,17 @@
 // change. [Doc.WaitDelivered] waits until another member has the edits. [Doc.WaitKept] waits for a keeper from
 // [Doc.AddKeeper]: an always-on peer that stores and forwards the document without its keys.
 //
-// # The path of an edit
+// # The layers
 //
-// Read update.go first, and then write.go, through which every write passes.
+// This package has the exported API, the list of a device's documents, and joining by tickets. All else lies in packages
+// below internal, which ARCHITECTURE.md draws. Read package stored first: it has a document's locks and writes.
 //
 //  1. [Doc.Update] applies the edit in memory and seals it into a commit. Commits that arrive while the disk is busy
 //     are written together.
-//  2. One batch writes the commits, their log entries and the signed heads. Only then does Update return, and do peers
-//     learn of the commits.
+//  2. One batch writes the commits, their log entries and the signed heads. Only then does Update return, and do the
+//     other layers hear of the commits (private.go, public.go).
 //  3. The document's syncer announces the new heads, with small commits inline.
-//  4. A peer that lacks commits pulls them over a stream as one compressed bundle (pull.go, serve.go). Set
-//     reconciliation comes first if the request says too little about the peer's history (reconcile.go). If the
-//     commits were compacted, the bundle starts with the base that replaces them (candidate.go).
-//
-// A document has two locks (lock.go). The turn is held across a write or a load, and gives the log one writer. mu
-// guards the state in memory and is released during a write, so that reads and further edits go on.
-//
-// Snapshots shorten loading, and a damaged one is ignored (snapshot.go). [Doc.Compact] replaces the log before a
-// horizon, a commit that all writers have seen, by a base, the state at that commit (compact.go). A replica that has
-// missed a horizon takes a peer's base, and first saves any work of its own that this would drop (rescue.go). A panic
-// in a document's code fails that document alone (damage.go).
+//  4. A peer that lacks commits pulls them (package carrier).
 //
 // # The two versions
 //
@@ -48,14 +39,14 @@
 // keeps a ticket whose issuer is offline.
 //
 // Package meshsync serves private documents, which have no topic. An idle one has no goroutine, and its state leaves
-// memory (idle.go). One stream per peer carries the heads of all common documents, and no commit is named to a peer
-// before its membership is checked (admit.go).
+// memory. One stream per peer carries the heads of all common documents, and no commit is named to a peer
+// before its membership is checked (package membersync).
 //
 // Package keeper implements keepers. Package linked keeps a person's documents on all their devices, through a hidden
 // private document that lists them. Both use documents much as a program does, through handle.go.
 //
-// A [Workspace] gives many documents the members of one. Package workspace makes its decisions. workspace_doc.go applies
-// them to a document's edits and sync, workspace_settle.go to its members, and workspace_run.go in the background.
+// A [Workspace] gives many documents the members of one. Package workspace makes its decisions, and package spaces carries
+// them out.
 //
 // Invariant: a commit is on disk before any peer learns of it, so a crash never makes this node fork its own history.
 package replica

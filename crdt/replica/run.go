@@ -8,10 +8,13 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/compaction"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 // intervalDefault is the average time between two rounds of anti-entropy.
@@ -157,4 +160,26 @@ func (r *Replica) OnOnline(f func()) { r.onOnline.Store(&f) }
 // Online reports whether the replica has a host, and neither SetOnline nor SetPaused has stopped its sync.
 func (r *Replica) Online() bool {
 	return r.station.Online()
+}
+
+// idleTime is the shortest time that an unused private document stays loaded; the longest is twice that. Loading it
+// again from its snapshot takes milliseconds.
+const idleTime = time.Minute
+
+// housekeepingLoop evicts idle private documents, saves the catalog and prunes the address book, until ctx ends.
+func (r *Replica) housekeepingLoop(ctx context.Context) {
+	var strangers map[commit.Author]bool
+	var uses stored.Uses
+	for backoff.Sleep(ctx, idleTime) {
+		uses = r.set.EvictIdle(ctx, uses)
+		r.mesh.SaveCatalog(ctx)
+		r.mu.Lock()
+		docs := len(r.private.byTopic)
+		r.mu.Unlock()
+		if r.mesh.Len() < docs { // the members of some are unknown
+			strangers = nil
+		} else {
+			strangers = r.addresses.Prune(ctx, r.mesh.Knows, strangers)
+		}
+	}
 }

@@ -30,3 +30,8 @@ func (d *Doc) Update(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, er
 func (d *Doc) Gather(ctx context.Context, f func(*crdt.Tx) error) (commit.ID, error) {
 	return spaces.WhenReleased(ctx, d.place, func() (commit.ID, error) { return d.stored.Gather(ctx, f) })
 }
+
+// ErrInUpdate means that the function passed to Update tried to edit the same document, wait
+// for it or read its history. View, Get and similar reads work there, and do not show the
+// function's edits.
+var ErrInUpdate = stored.ErrInUpdate

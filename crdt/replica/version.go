@@ -10,8 +10,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// The two versions of documents share the log, edits, snapshots and the transfer of commits. This file declares all in
-// which they differ. publicDoc implements it for version 1, in public.go and the files *_public.go, and privateDoc for
+// The two versions of documents share the log, edits, snapshots and the transfer of commits. This file declares the calls
+// in which they differ, beside stored.Hooks and carrier.Route.
+// publicDoc implements it for version 1, in public.go and the files *_public.go, and privateDoc for
 // version 2. Replica.shelf chooses between them, once, when a document is opened.
 //
 // A feature that only version 2 has, such as presence, is a method of privateDoc. Its exported method calls asPrivate.

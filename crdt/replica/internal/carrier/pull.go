@@ -36,10 +36,10 @@ func (d *Doc) Pull(ctx context.Context, from peer.ID) (applied int, err error) {
 type Source struct {
 	doc    *Doc
 	from   peer.ID
-	signer ed25519.PrivateKey // see Doc.request
+	signer ed25519.PrivateKey // see Doc.Request
 }
 
-// Pull implements Doc.pull, for any signer.
+// Pull implements Doc.Pull, for any signer.
 func (x Source) Pull(ctx context.Context) (applied int, err error) {
 	err = x.doc.stored.GuardPeer(ctx, x.from, func(ctx context.Context) error {
 		end, err := x.doc.pullers.begin(ctx, x.from)
@@ -300,7 +300,7 @@ func (u *unpacker) blame(f fault.Kind, err error) error {
 }
 
 // Fetch remembers a peer, such as a ticket's issuer, pulls the document from it, and waits for the first commit. For
-// signer, see Doc.request.
+// signer, see Doc.Request.
 func (d *Doc) Fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.AddrInfo) error {
 	d.proven.Add(from.ID)
 	if err := d.syncer.Remember(ctx, from); err != nil {

@@ -52,7 +52,7 @@ type CatchUp struct {
 	*catchup.CatchUp
 	spaces *Set
 	depth  Depth
-	signer ed25519.PrivateKey // see Doc.request
+	signer ed25519.PrivateKey // see carrier.Doc.Request
 	// Leaving, unless nil, returns the members of a root that are about to lose their roles.
 	Leaving func(*crdt.Doc) roster.List
 

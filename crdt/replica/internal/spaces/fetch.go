@@ -116,7 +116,7 @@ func (w *Workspace) fetch(ctx context.Context, id commit.ID) error {
 	return err
 }
 
-// fetchFrom gets a listed document from one member. For signer, see Doc.request.
+// fetchFrom gets a listed document from one member. For signer, see carrier.Doc.Request.
 func (w *Workspace) fetchFrom(ctx context.Context, p peer.ID, id commit.ID, signer ed25519.PrivateKey) error {
 	return w.index.spaces.docs.Obtain(ctx, id, func(d *Doc, isNew bool) error {
 		err := d.carrier.Fetch(ctx, signer, peer.AddrInfo{ID: p})

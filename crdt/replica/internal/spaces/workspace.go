@@ -278,7 +278,7 @@ func (w *Workspace) Watch(ctx context.Context) iter.Seq2[Entry, error] {
 	}
 }
 
-// Forget deletes the workspace and its documents from this device, as [Replica.Forget] does.
+// Forget deletes the workspace and its documents from this device.
 func (w *Workspace) Forget(ctx context.Context) error {
 	return w.Call(ctx, "forget", func(ctx context.Context, l *workspace.Listing) error {
 		if err := w.space.fetching.Take(ctx); err != nil {

@@ -23,6 +23,7 @@ func (s *Station) TakeServeSlot(p peer.ID) bool {
 	return true
 }
 
+// ReleaseServeSlot ends a request that TakeServeSlot has admitted.
 func (s *Station) ReleaseServeSlot(p peer.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

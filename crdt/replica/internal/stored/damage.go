@@ -89,7 +89,7 @@ func (h *health) reset() {
 	h.crashes, h.suspect, h.damage, h.partial, h.ignored = 0, true, nil, nil, nil
 }
 
-// Damage returns a *[DamagedError] if some or all operations on the document fail, and otherwise nil.
+// Damage returns a *replica.DamagedError if some or all operations on the document fail, and otherwise nil.
 func (d *Doc) Damage() error {
 	h := &d.health
 	h.mu.Lock()

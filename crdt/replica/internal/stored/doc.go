@@ -315,6 +315,7 @@ type BlockCache struct {
 	fresh map[commit.ID]block.Block // commits that are not on disk yet
 }
 
+// NewBlockCache returns a cache that reads from a store.
 func NewBlockCache(s *store.Store) *BlockCache {
 	return &BlockCache{s, make(map[commit.ID]block.Block)}
 }

@@ -61,6 +61,7 @@ func (d *Doc) CheckRemoved() error {
 	return nil
 }
 
+// RemovedError adds ErrRemoved and a remedy to an error.
 func (d *Doc) RemovedError(err error) error {
 	return fmt.Errorf("%w: %w; ask a manager for a new invitation, or copy what is readable: p2pnode doc fork --private %s NEW", err, ErrRemoved, d.id)
 }

@@ -3,7 +3,7 @@
 // A node announces its new heads on the topic, encrypted under the document's ID and with small commits inline.
 // Members check signatures and roles before they forward an announcement. A node pulls from a peer when an
 // announcement names unknown commits, when the peer joins the topic, and periodically (anti-entropy). This package
-// decides when and from which peer; package replica performs the pull: see package syncer.
+// decides when and from which peer; package carrier performs the pull: see package syncer.
 //
 // Start at [Doc.Run] in this file, which starts one goroutine for each job:
 //

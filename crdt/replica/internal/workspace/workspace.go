@@ -2,7 +2,7 @@
 // document too. docs/protocols/workspaces.md states the rules, and why a removal holds by them.
 //
 // Every decision is a function of two documents in memory. The package has no clock, disk or network, and needs
-// no record of progress, so a crash loses nothing. Package replica drives it.
+// no record of progress, so a crash loses nothing. Package spaces drives it.
 //
 // Read team.go first, for the membership of an index, and then review.go, which compares a document with it. This file
 // ties documents to their index, and listing.go has the index's content.

@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
-// This file has devices with real documents, which do what package replica does, one write at a time.
+// This file has devices with real documents, which do what package spaces does, one write at a time.
 
 // identity is a key with its card.
 type identity struct {
