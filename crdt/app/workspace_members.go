@@ -57,7 +57,7 @@ type Need = replica.Need
 
 // The needs.
 const (
-	NeedFetch   = replica.NeedFetch   // the document is not on this device; after a recovery, Settle fetches it with the key
+	NeedFetch   = replica.NeedFetch   // the document is not on this device in full; after a recovery, Settle fetches it with the key
 	NeedIndex   = replica.NeedIndex   // this device lacks a change of members that the document has
 	NeedManager = replica.NeedManager // a manager must come online
 	NeedOwner   = replica.NeedOwner   // an owner must come online
