@@ -31,7 +31,7 @@ type Member struct {
 // Create creates a document with a local name, which may be "". This replica's author is a
 // manager, and members have their roles from the first commit.
 func (r *Replica) Create(ctx context.Context, name string, members ...Member) (*Doc, error) {
-	if err := r.set.Alive(); err != nil {
+	if err := r.alive(); err != nil {
 		return nil, err
 	}
 	for _, m := range members {
@@ -105,7 +105,7 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 func (r *Replica) findOrCheckVacancy(id commit.ID, name string, on shelf) (*Doc, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := r.set.Alive(); err != nil {
+	if err := r.alive(); err != nil {
 		return nil, err
 	}
 	if d := r.docs[id]; d != nil {

@@ -39,7 +39,7 @@ type AttachmentChange struct {
 // OnAttachments registers f to be called after each such write is on disk, and before it is acknowledged. The calls for
 // one document come in order. f must not call the replica. It replaces an earlier function; nil removes that.
 func (r *Replica) OnAttachments(f func(AttachmentChange)) {
-	if r.set.Alive() != nil {
+	if r.alive() != nil {
 		return
 	}
 	r.watchAttachments(f)
@@ -57,7 +57,7 @@ func (r *Replica) watchAttachments(f func(AttachmentChange)) {
 
 // Lookup returns a document that the replica has, or [ErrUnknown]. Unlike Open it neither adds nor loads one.
 func (r *Replica) Lookup(id commit.ID) (*Doc, error) {
-	if err := r.set.Alive(); err != nil {
+	if err := r.alive(); err != nil {
 		return nil, err
 	}
 	if d := r.byID(id); d != nil {

@@ -86,7 +86,7 @@ func (r *Replica) forgetIfEmpty(ctx context.Context, d *Doc) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stored.GracePeriod)
 	defer cancel()
-	if err := r.forget(ctx, d); err != nil && !d.stored.Forgotten() && r.set.Alive() == nil {
+	if err := r.forget(ctx, d); err != nil && !d.stored.Forgotten() && r.alive() == nil {
 		r.log.Warn("remove document that received no commits", "doc", d.id, "err", err)
 	}
 }
@@ -114,7 +114,7 @@ func (r *Replica) purge(id commit.ID) error {
 	if e, ok := r.o.Store.(store.Eraser); ok {
 		eraser = dropped.Eraser{Eraser: e, Doc: id}
 	}
-	if err := r.store.Purge(context.Background(), id, eraser, r.set.Alive); err != nil {
+	if err := r.store.Purge(context.Background(), id, eraser, r.alive); err != nil {
 		return err
 	}
 	r.mu.Lock()

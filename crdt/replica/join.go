@@ -94,7 +94,7 @@ func (d *Doc) requestRole(ctx context.Context, t Ticket) error {
 
 	err = d.version.refusal(status, st)
 	if err == nil {
-		err = &StatusError{t.Peer.ID, status}
+		err = d.replica.station.Refusal(t.Peer.ID, status)
 	}
 	return fmt.Errorf("redeem ticket for %s: %w", t.Doc, err)
 }

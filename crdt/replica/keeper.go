@@ -185,7 +185,7 @@ func (d *Doc) addKeeper(ctx context.Context, keeper peer.AddrInfo) error {
 // AddKeeperCard is AddKeeper for a keeper whose card is known. It needs no connection: the keeper is offered the
 // document as soon as it is reachable, and only [Doc.WaitKept] reports a refusal.
 func (d *Doc) AddKeeperCard(ctx context.Context, card commit.Card, keeper peer.AddrInfo) error {
-	if err := d.stored.Set().Alive(); err != nil {
+	if err := d.replica.alive(); err != nil {
 		return addingKeeper(keeper, err)
 	}
 	return addingKeeper(keeper, d.replica.keeperClient.AddCard(ctx, handle{d}, card, keeper))
@@ -194,7 +194,7 @@ func (d *Doc) AddKeeperCard(ctx context.Context, card commit.Card, keeper peer.A
 // AddKeeperLater calls [Doc.AddKeeper] in the background until it succeeds, also after a restart. It needs no
 // connection. [Doc.WaitKept] waits for that, and reports a refusal.
 func (d *Doc) AddKeeperLater(ctx context.Context, keeper peer.AddrInfo) error {
-	if err := d.stored.Set().Alive(); err != nil {
+	if err := d.replica.alive(); err != nil {
 		return addingKeeper(keeper, err)
 	}
 	return addingKeeper(keeper, d.replica.keeperClient.AddLater(ctx, handle{d}, keeper))
@@ -222,7 +222,7 @@ type KeptDoc struct {
 
 // Kept returns the documents that this node stores as a keeper, sorted by owner and ID.
 func (r *Replica) Kept(ctx context.Context) (list []KeptDoc, err error) {
-	if err := r.set.Alive(); err != nil {
+	if err := r.alive(); err != nil {
 		return nil, err
 	}
 	r.keeperServer.Prune(ctx)
@@ -251,7 +251,7 @@ func (r *Replica) Kept(ctx context.Context) (list []KeptDoc, err error) {
 // DropKept deletes a kept document and frees its quota; garbage collection then removes its attachments. The keeper
 // refuses the document until a manager calls [Doc.AddKeeper] again. The error is [ErrUnknown] if it is not kept.
 func (r *Replica) DropKept(ctx context.Context, id commit.ID) error {
-	if err := r.set.Alive(); err != nil {
+	if err := r.alive(); err != nil {
 		return err
 	}
 	if err := r.keeperServer.Drop(ctx, id); err != nil {

@@ -124,7 +124,7 @@ type LinkedDevice struct {
 
 // Linked returns the devices of this device's person, itself included, sorted by key.
 func (r *Replica) Linked(ctx context.Context) ([]LinkedDevice, error) {
-	if err := r.set.Alive(); err != nil {
+	if err := r.alive(); err != nil {
 		return nil, err
 	}
 	var list []LinkedDevice
@@ -139,7 +139,7 @@ func (r *Replica) Linked(ctx context.Context) ([]LinkedDevice, error) {
 // this replica is opened with that one's key. A link that this replica has for the key stays.
 func (r *Replica) RestoreLinks(ctx context.Context, from *Replica) error {
 	err := r.linking(ctx, func(ctx context.Context) error {
-		if err := from.set.Alive(); err != nil {
+		if err := from.alive(); err != nil {
 			return err
 		}
 		return r.links.Restore(ctx, from.store, func(index commit.ID) (err error) {

@@ -34,7 +34,7 @@ func (r *Replica) privateGenesis(o PrivateOptions) crdt.PrivateGenesis {
 // CreatePrivate creates a private document, which has version 2: its content is encrypted, only members sync it, and a
 // removal holds. This device is its owner. The name is local, and may be "".
 func (r *Replica) CreatePrivate(ctx context.Context, name string, o PrivateOptions) (*Doc, error) {
-	if err := r.set.Alive(); err != nil {
+	if err := r.alive(); err != nil {
 		return nil, err
 	}
 	b, head, err := crdt.CreatePrivate(r.o.Key, r.privateGenesis(o))

@@ -8,7 +8,6 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
@@ -54,6 +53,3 @@ type StatusError struct {
 }
 
 func (e *StatusError) Error() string { return fmt.Sprintf("peer %s answers: %s", e.Peer, e.Status) }
-
-// Is lets the layers below this package test the status.
-func (e *StatusError) Is(target error) bool { return target == station.Status(e.Status) }

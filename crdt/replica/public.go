@@ -91,7 +91,7 @@ func (x *publicShelf) hello(ctx context.Context, to peer.ID, request []byte) (*s
 	st, status, err := x.replica.station.Exchange(ctx, to, wire.HelloProtocol, request)
 	if err == nil && status != wire.OK {
 		st.Release()
-		return nil, &StatusError{to, status}
+		return nil, x.replica.station.Refusal(to, status)
 	}
 	return st, err
 }

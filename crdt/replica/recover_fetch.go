@@ -80,7 +80,7 @@ func (r *Replica) ListRecoverable(ctx context.Context, key RecoveryKey, from pee
 			var status wire.Status
 			ids, status, err = recoverylist.Request(ctx, r.o.Host, key.signing(), from.ID)
 			if err == nil && status != wire.OK {
-				return &StatusError{from.ID, status}
+				return r.station.Refusal(from.ID, status)
 			}
 			return err
 		}

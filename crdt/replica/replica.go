@@ -167,7 +167,7 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 
 	r.station.Init(station.Options{
 		Host: o.Host, OnFault: o.OnFault,
-		Refusal: func(p peer.ID, status wire.Status) error { return &StatusError{p, status} },
+		StatusError: func(p peer.ID, status wire.Status) error { return &StatusError{p, status} },
 	})
 	r.o.Host = r.station.Host
 
@@ -248,6 +248,14 @@ func (r *Replica) Close() error {
 	return nil
 }
 
+// alive returns ErrClosed once the replica is closed. It also stops the use of a nil or zero Replica.
+func (r *Replica) alive() error {
+	if r == nil {
+		return lifetime.ErrZero
+	}
+	return r.set.Alive()
+}
+
 // Author returns the author of this replica's edits.
 func (r *Replica) Author() commit.Author { return r.author }
 
@@ -281,7 +289,7 @@ func (r *Replica) Open(ctx context.Context, nameOrID string) (*Doc, error) {
 func (r *Replica) find(nameOrID string) (*Doc, commit.ID, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := r.set.Alive(); err != nil {
+	if err := r.alive(); err != nil {
 		return nil, commit.ID{}, err
 	}
 	if d := r.names[nameOrID]; d != nil {
@@ -317,7 +325,7 @@ func (r *Replica) allDocs() []*Doc {
 
 // Block returns a commit of any document of version 1. Those of private documents go only to members.
 func (r *Replica) Block(ctx context.Context, c cid.Cid) (block.Block, error) {
-	if err := r.set.Alive(); err != nil {
+	if err := r.alive(); err != nil {
 		return block.Block{}, err
 	}
 	id, ok := commit.IDOf(c)

@@ -139,7 +139,7 @@ func (r *Replica) SetOnline(online bool) { r.setOffline(netswitch.Chosen, !onlin
 func (r *Replica) SetPaused(paused bool) { r.setOffline(netswitch.Paused, paused) }
 
 func (r *Replica) setOffline(cause netswitch.Cause, holds bool) {
-	if r.set.Alive() != nil || !r.station.Switch.Set(cause, holds) {
+	if r.alive() != nil || !r.station.Switch.Set(cause, holds) {
 		return
 	}
 	r.mesh.Restart()

@@ -66,7 +66,7 @@ func exportEntry(e spaces.Entry) WorkspaceDoc { return WorkspaceDoc(e) }
 // CreateWorkspace creates a workspace, which this device owns. The name is local, like a document's, and may be "".
 // Removing a member who has created a document takes the recovery key.
 func (r *Replica) CreateWorkspace(ctx context.Context, name string, o PrivateOptions) (*Workspace, error) {
-	if err := r.set.Alive(); err != nil {
+	if err := r.alive(); err != nil {
 		return nil, err
 	}
 	b, head, err := workspace.CreateIndex(r.o.Key, r.privateGenesis(o))
@@ -107,7 +107,7 @@ func (r *Replica) Workspace(ctx context.Context, nameOrID string) (*Workspace, e
 
 // Workspaces returns the workspaces of this device, sorted by name and ID, without those that it only keeps.
 func (r *Replica) Workspaces(ctx context.Context) (list []*Workspace, _ error) {
-	if err := r.set.Alive(); err != nil {
+	if err := r.alive(); err != nil {
 		return nil, err
 	}
 	for _, d := range r.private.only(r.Docs()) {

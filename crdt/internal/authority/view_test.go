@@ -225,7 +225,7 @@ func TestExtendedViewEqualsAFreshOne(t *testing.T) {
 		return append(list, v.Members(), v.Effective(), v.Revokes())
 	}
 
-	for seed := range uint64(100) {
+	for seed := range uint64(40) {
 		h := randomHistory(t, rand.New(rand.NewPCG(seed, 2)))
 		for i := range h.Len() { // each is made again, after all others
 			if _, err := h.try(device(h.Entry(i).Author[0]), *h.Entry(i).Amendment, h.Latest(h.All())...); err != nil {

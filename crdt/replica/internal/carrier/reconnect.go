@@ -114,5 +114,5 @@ func (d *Doc) awaitIssuer(ctx context.Context, issuer peer.AddrInfo, end time.Ti
 
 // IsRefusal reports whether err is an issuer's final refusal of a ticket.
 func IsRefusal(err error) bool {
-	return errors.Is(err, station.Status(wire.Unknown)) || errors.Is(err, ErrRedeemed)
+	return station.HasStatus(err, wire.Unknown) || errors.Is(err, ErrRedeemed)
 }

@@ -19,10 +19,24 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
-// Status is the target with which errors.Is finds a peer's refusal.
-type Status wire.Status
+// refusal shows the layers below package replica the status in its exported error.
+type refusal struct {
+	error
+	status wire.Status
+}
 
-func (s Status) Error() string { return wire.Status(s).String() }
+func (r refusal) Unwrap() error { return r.error }
+
+// Refusal returns a peer's status as an error.
+func (s *Station) Refusal(by peer.ID, status wire.Status) error {
+	return refusal{s.StatusError(by, status), status}
+}
+
+// HasStatus reports whether err is a refusal with this status.
+func HasStatus(err error, status wire.Status) bool {
+	r, ok := errors.AsType[refusal](err)
+	return ok && r.status == status
+}
 
 // Exchange sends an encoded request. The caller must release the stream with the rest of the reply.
 func (s *Station) Exchange(ctx context.Context, to peer.ID, id protocol.ID, request []byte) (*stream.Stream, wire.Status, error) {
@@ -42,7 +56,7 @@ func (s *Station) Exchange(ctx context.Context, to peer.ID, id protocol.ID, requ
 // IsBusy reports whether err is a refusal for lack of capacity, by the peer or by the resource
 // manager of either side. The request is safe to repeat, and may succeed later.
 func IsBusy(err error) bool {
-	if errors.Is(err, Status(wire.Busy)) {
+	if HasStatus(err, wire.Busy) {
 		return true
 	}
 	if reset, ok := errors.AsType[*network.StreamError](err); ok {
@@ -53,7 +67,7 @@ func IsBusy(err error) bool {
 
 // IsDenied reports whether err means that a peer lacks a private document, or denies that this device is a member.
 func IsDenied(err error) bool {
-	return errors.Is(err, Status(wire.Unknown)) || errors.Is(err, ErrRemoved)
+	return HasStatus(err, wire.Unknown) || errors.Is(err, ErrRemoved)
 }
 
 // ErrRemoved is a refusal that has come with the proof of this device's removal.

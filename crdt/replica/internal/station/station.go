@@ -22,9 +22,8 @@ import (
 type Options struct {
 	Host    host.Host // nil for a device that stays offline
 	OnFault fault.Func
-	// Refusal returns a peer's status as the error type of the exported API, which only package replica can declare. It
-	// must match [Status].
-	Refusal func(peer.ID, wire.Status) error
+	// StatusError returns a peer's status as the error type of the exported API, which only package replica can declare.
+	StatusError func(peer.ID, wire.Status) error
 }
 
 // Station is safe for concurrent use. The zero value is offline.
