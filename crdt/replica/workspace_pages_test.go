@@ -251,3 +251,25 @@ func allocations(f func()) uint64 {
 	runtime.ReadMemStats(&after)
 	return after.Mallocs - before.Mallocs
 }
+
+func TestSecondDemotionKeepsOrNamesRestoredWork(t *testing.T) {
+	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
+		o.cem.add("held")
+		settle()
+		offline(o.bob)
+		o.ann.dismiss(o.cem, nil)
+		index := o.ann.acme().Index()
+		must.Get(index.SetRole(o.ctx, o.bob.Author(), commit.Read))
+		o.bob.work(10, "acme/plan", "acme/held")
+		o.bob.SetOnline(true)
+		settle()
+
+		offline(o.ann)
+		must.Get(index.SetRole(o.ctx, o.bob.Author(), commit.Write))
+		_, err := index.SetRole(o.ctx, o.bob.Author(), commit.Read)
+		if e, ok := errors.AsType[*replica.UnfetchedError](err); !ok || len(e.Docs) != 1 || e.Docs[0].Name != "held" {
+			t.Errorf("the demotion does not name the held page: %v", err)
+		}
+		o.ann.hasWork("acme/plan")
+	})
+}

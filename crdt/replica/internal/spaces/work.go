@@ -21,7 +21,7 @@ func (d *Doc) LocksWorkOf(ctx context.Context, devices roster.List) bool {
 }
 
 // KeepWork enters the last commits of the leaving devices in the index, so that a manager with an older copy does not void
-// them. It returns the documents in which later ones wait for a key.
+// them. It returns the documents in which some wait for a key or a role.
 func (w *Workspace) KeepWork(ctx context.Context, leaving roster.List) (locked []Entry, _ error) {
 	l, err := w.listing(ctx)
 	if err != nil {
@@ -29,9 +29,12 @@ func (w *Workspace) KeepWork(ctx context.Context, leaving roster.List) (locked [
 	}
 	var work []workspace.Work
 	for _, d := range w.Present(ctx, l) {
+		if d.awaitsRole(ctx, leaving) {
+			w.TendNow(ctx, d)
+		}
 		more, _ := stored.Query(ctx, d.stored, func(s *stored.State) []workspace.Work { return workspace.WorkOf(s.Core, leaving) })
 		work = append(work, more...) // a damaged document has none
-		if d.LocksWorkOf(ctx, leaving) {
+		if d.LocksWorkOf(ctx, leaving) || d.awaitsRole(ctx, leaving) {
 			locked = append(locked, entryOf(l, d.id))
 		}
 	}
@@ -111,14 +114,29 @@ func (w *Workspace) isHarmless(ctx context.Context, c *CatchUp, u store.Unfetche
 	}
 
 	harmless, _ := stored.Query(ctx, d.stored, func(s *stored.State) bool { // a damaged document stays pending
-		isLost := func(id commit.ID) bool {
-			if author, _ := s.Core.AuthorOf(id); author != u.Device {
-				return false
-			}
-			edits, err := inspect.Edits(s.Core, id)
-			return edits || err != nil
-		}
-		return s.Core.Locked() == 0 && !slices.ContainsFunc(inspect.Void(s.Core), isLost)
+		return s.Core.Locked() == 0 && !hasVoidEdits(s.Core, u.Device)
 	})
 	return harmless
+}
+
+func hasVoidEdits(core *crdt.Doc, device commit.Author) bool {
+	return slices.ContainsFunc(inspect.Void(core), func(id commit.ID) bool {
+		if author, _ := core.AuthorOf(id); author != device {
+			return false
+		}
+		edits, err := inspect.Edits(core, id)
+		return edits || err != nil
+	})
+}
+
+// awaitsRole reports whether a writer's edits are still void from an earlier revocation, because the role that the
+// workspace has given back has not reached the document. After the next revocation it never will.
+func (d *Doc) awaitsRole(ctx context.Context, members roster.List) bool {
+	awaits, _ := stored.Query(ctx, d.stored, func(s *stored.State) bool { // a damaged document gets no revocation
+		return slices.ContainsFunc(members, func(m crdt.Device) bool {
+			lacksRole := m.Role >= commit.Write && s.Core.Role(m.Card.Device) < commit.Write
+			return lacksRole && hasVoidEdits(s.Core, m.Card.Device)
+		})
+	})
+	return awaits
 }
