@@ -77,7 +77,10 @@ func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) 
 		return commit.ID{}, err
 	}
 	id, err := membership.Change(ctx, &d.stored, func(m *membership.Amending) error { return m.SetRole(who, role, false) })
-	return id, cmp.Or(err, unfetchedError(convert(short.Unfetched, exportEntry)))
+	if err != nil || id == (commit.ID{}) { // the wait may have brought another manager's demotion
+		return id, err
+	}
+	return id, unfetchedError(convert(short.Unfetched, exportEntry))
 }
 
 // prepareDemotion is prepareDeparture if a member has a higher role than the given one.
