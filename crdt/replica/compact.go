@@ -116,7 +116,7 @@ const (
 	Full       SizeWarning = "full"        // from 31 MiB: automatic compaction stops, while edits and sync go on
 )
 
-// Status says what the compaction of a private document waits for.
+// CompactionStatus says what the compaction of a private document waits for.
 type CompactionStatus struct {
 	// Awaited are the writers whose votes a named horizon lacks, sorted.
 	Awaited []commit.Author
@@ -125,7 +125,7 @@ type CompactionStatus struct {
 	SizeWarning SizeWarning
 }
 
-// Status returns that status, and changes nothing. The error is [crdt.ErrVersion] unless the document is private.
+// CompactionStatus returns that status, and changes nothing. The error is [crdt.ErrVersion] unless the document is private.
 func (d *Doc) CompactionStatus(ctx context.Context) (status CompactionStatus, err error) {
 	err = d.stored.Use(ctx, func(s *stored.State) error {
 		p, ok := d.asPrivate()

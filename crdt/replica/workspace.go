@@ -131,7 +131,7 @@ func (w *Workspace) Index() *Doc {
 	return w.index
 }
 
-// Entry names a document of a workspace.
+// WorkspaceDoc names a document of a workspace.
 type WorkspaceDoc struct {
 	ID   commit.ID
 	Name string // the same for all members; may be ""

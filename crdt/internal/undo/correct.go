@@ -42,7 +42,9 @@ func (r *reverting) isHollow(live []state.Name, late, undos []int) bool {
 		return t.Covers(path)
 	}
 	shown := []int{o.WrittenBy(h)}
-	sawErasure := func(n int) bool { return r.doc.IsUpkeep(n) && h.Graph.Contains(shown, n) && writes(n, live[:len(live)-1]) }
+	sawErasure := func(n int) bool {
+		return r.doc.IsUpkeep(n) && h.Graph.Contains(shown, n) && writes(n, live[:len(live)-1])
+	}
 	for _, undo := range slices.Backward(undos) {
 		if writes(undo, live) {
 			return r.IsOwnUndo(undo) && slices.ContainsFunc(late, sawErasure)

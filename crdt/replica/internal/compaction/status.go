@@ -26,7 +26,7 @@ const (
 )
 
 // Status says what the compaction of a private document waits for.
-// replica.Status documents it.
+// replica.CompactionStatus documents it.
 type Status struct {
 	Awaited     []commit.Author
 	Due         time.Time

@@ -63,7 +63,7 @@ func listingOf(s *stored.State) *workspace.Listing {
 }
 
 // Entry names a document of a workspace.
-// replica.Entry documents it.
+// replica.WorkspaceDoc documents it.
 type Entry struct {
 	ID   commit.ID
 	Name string // the same for all members; may be ""
