@@ -57,13 +57,13 @@ type Need = replica.Need
 
 // The needs.
 const (
-	NeedFetch   = replica.NeedFetch   // the document is not on this device; after a recovery, Settle fetches it with the key
+	NeedFetch   = replica.NeedFetch   // the document is not on this device in full; after a recovery, Settle fetches it with the key
 	NeedIndex   = replica.NeedIndex   // this device lacks a change of members that the document has
 	NeedManager = replica.NeedManager // a manager must come online
 	NeedOwner   = replica.NeedOwner   // an owner must come online
 	NeedKey     = replica.NeedKey     // an owner must call Settle with the recovery key
 	NeedCopy    = replica.NeedCopy    // a demotion or removal has voided its entry: copy its content, and forget it
-	NeedWork    = replica.NeedWork    // it is among Revoked.Unfetched; only Remove reports that
+	NeedWork    = replica.NeedWork    // it was among Revoked.Unfetched on this device, so edits may be void
 )
 
 // PendingDoc is a document that a change of members has not reached.

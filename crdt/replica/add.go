@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -14,6 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // purgeTimeout is how long adding a document waits for the purge of a forgotten copy with the same ID.
@@ -71,10 +72,10 @@ func (r *Replica) ensure(ctx context.Context, id commit.ID, name string, h store
 
 // ensureOnce is one attempt of ensure, which repeats it while the error is errPurging.
 func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h store.History) (d *Doc, created bool, err error) {
-	if err := r.docsLock.Take(ctx); err != nil { // held across I/O, so that two documents cannot take one name
+	if err := r.set.ListLock.Take(ctx); err != nil { // held across I/O, so that two documents cannot take one name
 		return nil, false, err
 	}
-	defer r.docsLock.Unlock()
+	defer r.set.ListLock.Unlock()
 	on := r.shelf(h.Private)
 	if d, err := r.findOrCheckVacancy(id, name, on); d != nil || err != nil {
 		return d, false, err
@@ -91,9 +92,12 @@ func (r *Replica) ensureOnce(ctx context.Context, id commit.ID, name string, h s
 	}
 	r.mu.Lock()
 	d = r.add(id, name, on)
+	if h.Arriving {
+		d.place.NoteArriving()
+	}
 	r.mu.Unlock()
 	d.version.noteChange()
-	r.changes.notify()
+	r.set.NoteChanged()
 	return d, true, nil
 }
 
@@ -107,7 +111,7 @@ func (r *Replica) findOrCheckVacancy(id commit.ID, name string, on shelf) (*Doc,
 	if d := r.docs[id]; d != nil {
 		return d, nil
 	}
-	if err := checkName(name); err != nil {
+	if err := stored.CheckName(name); err != nil {
 		return nil, err
 	}
 	if other := r.names[name]; other != nil {
@@ -117,22 +121,6 @@ func (r *Replica) findOrCheckVacancy(id commit.ID, name string, on shelf) (*Doc,
 		return nil, fmt.Errorf("%w: %w", errPurging, ErrName)
 	}
 	return nil, on.checkRoom()
-}
-
-// checkName returns an ErrName that says why no document can have this name, or nil.
-func checkName(name string) error {
-	_, notID := ParseID(name)
-	switch {
-	case len(name) > NameSizeMax:
-		return fmt.Errorf("it is longer than %d bytes: %w", NameSizeMax, ErrName)
-	case strings.ContainsAny(name, "/\n\x00"):
-		return fmt.Errorf("it contains a slash, a newline or a NUL byte: %w", ErrName)
-	case notID == nil:
-		return fmt.Errorf("it looks like a document's ID: %w", ErrName)
-	case HoldsTicket(name):
-		return fmt.Errorf("it contains a ticket: %w", ErrName)
-	}
-	return nil
 }
 
 // freeName returns a name that no other document has: this one, this one with a part of the ID, or none.
@@ -150,10 +138,19 @@ func (r *Replica) freeName(name string, id commit.ID) string {
 // obtain adds a private document if it is new, and calls fill to fetch its commits. A new document that stays empty, or
 // turns out to be forged, is removed again.
 func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill func(d *privateDoc, isNew bool) error) (*privateDoc, error) {
+	d, err := r.obtainPart(ctx, id, name, fill)
+	if err != nil {
+		return nil, err
+	}
+	return d, d.place.SetArrived(ctx)
+}
+
+// obtainPart is obtain for a caller that decides itself when a new document has arrived.
+func (r *Replica) obtainPart(ctx context.Context, id commit.ID, name string, fill func(d *privateDoc, isNew bool) error) (*privateDoc, error) {
 	if err := r.dropPlaceholder(ctx, id); err != nil {
 		return nil, err
 	}
-	d, created, err := r.ensure(ctx, id, name, store.History{Private: true})
+	d, created, err := r.ensure(ctx, id, name, store.History{Private: true, Arriving: true})
 	if err != nil {
 		return nil, err
 	}
@@ -167,11 +164,11 @@ func (r *Replica) obtain(ctx context.Context, id commit.ID, name string, fill fu
 	case err == nil:
 		return p, nil
 	case !created:
-	case errors.Is(err, errStaleBase), errors.Is(err, errForeign), errors.Is(err, ErrInWorkspace), errors.Is(err, crdt.ErrVersion):
+	case errors.Is(err, spaces.ErrStaleBase), errors.Is(err, spaces.ErrForeign), errors.Is(err, ErrInWorkspace), errors.Is(err, crdt.ErrVersion):
 		err = errors.Join(err, r.forget(ctx, d))
 	default:
 		r.forgetIfEmpty(ctx, d)
-		if !d.forgotten() {
+		if !d.stored.Forgotten() {
 			err = fmt.Errorf("%w; the local copy may be incomplete: try again", err)
 		}
 	}

@@ -12,20 +12,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
-// A replica records which attachments its documents list. Storing and fetching their blocks is up to the node.
-
 // Attachments returns the sorted roots of the attachments that the document's history lists: those of its values,
 // and of earlier values until they are compacted away. It needs no key, and does not load the document.
 func (d *Doc) Attachments(ctx context.Context) ([]cid.Cid, error) {
-	if err := d.takeTurn(ctx); err != nil {
-		return nil, fmt.Errorf("list attachments of %s: %w", d.id, err)
-	}
-	defer d.turn.Unlock()
-	roots, err := d.replica.store.Attachments(ctx, d.id)
-	if err != nil {
-		return nil, fmt.Errorf("list attachments of %s: %w", d.id, err)
-	}
-	return roots, nil
+	return d.stored.Attachments(ctx)
 }
 
 // StoredAttachments returns [Doc.Attachments] for each document with attachments in a replica's store. It writes

@@ -2,41 +2,44 @@ package replica
 
 import (
 	"context"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // Pull pulls from a peer.
 func (d *Doc) Pull(ctx context.Context, from peer.ID) error {
-	_, err := d.pull(ctx, from)
+	_, err := d.carrier.Pull(ctx, from)
 	return err
 }
 
 // Receive takes what a peer has sent.
 func (d *Doc) Receive(ctx context.Context, blocks []block.Block, heads ...crdt.Head) error {
-	_, err := d.receive(ctx, "", blocks, heads)
+	_, err := d.stored.Receive(ctx, "", blocks, heads)
 	return err
 }
 
-// ServesPeerMax is servesPeerMax.
-const ServesPeerMax = servesPeerMax
+// ServesPeerMax is ServesPeerMax.
+const ServesPeerMax = station.ServesPeerMax
 
 // Break makes the state in memory one at which everything panics, as memory that fails would.
 func (d *Doc) Break() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.state != nil {
-		d.state.core = new(crdt.Doc)
+	if slices.Contains(d.replica.set.Loaded(), &d.stored) {
+		_ = d.stored.Use(context.Background(), func(s *stored.State) error { s.Core = new(crdt.Doc); return nil })
 	}
 }
 
 // Forge edits any part of the index.
-func (w *Workspace) Forge(ctx context.Context, f func(*crdt.Tx)) error { return w.editIndex(ctx, f) }
+func (w *Workspace) Forge(ctx context.Context, f func(*crdt.Tx)) error {
+	return w.inner.EditIndex(ctx, f)
+}
 
 // ForgetIndex forgets the index alone.
 func (w *Workspace) ForgetIndex(ctx context.Context) error {
-	return w.index.replica.forget(ctx, w.index.Doc)
+	return w.index.replica.forget(ctx, w.index)
 }

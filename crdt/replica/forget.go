@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/dropped"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
@@ -21,7 +22,7 @@ import (
 // The error is [ErrHasDocs] for the index of a workspace whose documents are here: use [Workspace.Forget].
 func (r *Replica) Forget(ctx context.Context, nameOrID string) error {
 	d, err := r.findLocal(ctx, nameOrID)
-	if err == nil && d.hasDocs(ctx) {
+	if err == nil && d.place.HasDocs(ctx) {
 		err = ErrHasDocs
 	}
 	if err == nil {
@@ -36,16 +37,9 @@ func (r *Replica) Forget(ctx context.Context, nameOrID string) error {
 // findLocal takes the names that Open takes, but fetches nothing.
 func (r *Replica) findLocal(ctx context.Context, nameOrID string) (*Doc, error) {
 	if w, name := r.workspaceFor(ctx, nameOrID); w != nil {
-		l, err := w.listing(ctx)
+		id, err := w.ResolveHere(ctx, name)
 		if err != nil {
 			return nil, err
-		}
-		id, err := w.resolve(l, name)
-		if err != nil {
-			return nil, err
-		}
-		if w.local(ctx, id) == nil { // a forged entry must not lead to another document
-			return nil, ErrUnknown
 		}
 		nameOrID = id.String()
 	}
@@ -57,94 +51,63 @@ func (r *Replica) findLocal(ctx context.Context, nameOrID string) (*Doc, error) 
 	return d, err
 }
 
-// hasDocs reports whether the document is the index of a workspace with documents on this device. A damaged index has
-// none, so that it can be forgotten and joined again.
-func (d *Doc) hasDocs(ctx context.Context) bool {
-	w := d.indexed()
-	if w == nil {
-		return false
-	}
-	l, err := w.listing(ctx)
-	return err == nil && len(w.present(ctx, l)) > 0
-}
-
 func (r *Replica) forget(ctx context.Context, d *Doc) error {
-	if err := d.retract(ctx); err != nil {
+	turn, err := d.stored.TakeTurn(ctx)
+	if err != nil {
 		return err
 	}
-	d.running.Wait()
+	err = turn.Forget(ctx, d.unregister)
+	turn.End()
+	if err != nil {
+		return err
+	}
+
+	d.stored.AwaitTasks()
 	d.forgetPeers(ctx)
 	swept := make(chan error, 1)
-	if !r.spawn(func() { swept <- r.purge(d.id) }) {
-		return fmt.Errorf("%w: %w", errSweeping, ErrClosed)
+	if !r.set.Spawn(func() { swept <- r.purge(d.id) }) {
+		return fmt.Errorf("%w: %w", stored.ErrSweeping, ErrClosed)
 	}
 	select {
 	case err := <-swept:
 		if err != nil {
-			return fmt.Errorf("%w: %w", errSweeping, err)
+			return fmt.Errorf("%w: %w", stored.ErrSweeping, err)
 		}
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", errSweeping, ctx.Err())
+		return fmt.Errorf("%w: %w", stored.ErrSweeping, ctx.Err())
 	}
 }
 
 // forgetIfEmpty forgets a document that a failed call has added, unless a commit has arrived.
 func (r *Replica) forgetIfEmpty(ctx context.Context, d *Doc) {
-	if notify.Closed(d.begun) {
+	if notify.Closed(d.stored.Begun()) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gracePeriod)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stored.GracePeriod)
 	defer cancel()
-	if err := r.forget(ctx, d); err != nil && !d.forgotten() && r.alive() == nil {
+	if err := r.forget(ctx, d); err != nil && !d.stored.Forgotten() && r.alive() == nil {
 		r.log.Warn("remove document that received no commits", "doc", d.id, "err", err)
 	}
 }
 
-// retract unregisters the document and fails its pending edits.
-func (d *Doc) retract(ctx context.Context) error {
-	if err := d.takeTurn(ctx); err != nil {
-		return err
-	}
-	defer d.turn.Unlock()
-	if err := d.unregister(ctx); err != nil {
-		return err
-	}
-	d.fail(nil, ErrUnknown)
-	return nil
-}
-
-// unregister marks the document as forgotten on disk, and then removes it from the replica's maps. The caller holds the
-// turn.
-func (d *Doc) unregister(ctx context.Context) error {
-	r := d.replica
-	r.docsLock.Lock()
-	defer r.docsLock.Unlock()
-	ctx = context.WithoutCancel(ctx) // a cancelled write would have an unknown outcome
-	if err := r.store.Forget(ctx, d.id); err != nil {
-		return err
-	}
-	close(d.gone)
+// unregister removes a document that was just forgotten from the replica's maps.
+func (d *Doc) unregister() {
 	d.version.unshelve()
+
+	r := d.replica
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	delete(r.docs, d.id)
 	if d.name != "" {
 		delete(r.names, d.name)
 	}
 	r.purging[d.id] = struct{}{}
-	r.mu.Unlock()
-	r.changes.notify()
-	return nil
-}
-
-// forgotten reports whether Forget has removed the document.
-func (d *Doc) forgotten() bool {
-	return notify.Closed(d.gone)
 }
 
 // purge deletes the data of a forgotten document. It stops early if the replica is closed.
 func (r *Replica) purge(id commit.ID) error {
-	if err := r.dropped.Delete(context.Background(), id); err != nil { // before Purge, which removes the marker that makes a restart try again
+	if err := r.set.Dropped.Delete(context.Background(), id); err != nil { // before Purge, which removes the marker that makes a restart try again
 		return err
 	}
 	var eraser store.Eraser
@@ -167,7 +130,7 @@ func (r *Replica) resumePurges(ctx context.Context) error {
 		r.purging[id] = struct{}{}
 	}
 	for _, id := range ids {
-		r.spawn(func() {
+		r.set.Spawn(func() {
 			if err := r.purge(id); err != nil && !errors.Is(err, ErrClosed) {
 				r.log.Warn("remove forgotten document", "doc", id, "err", err)
 			}

@@ -13,46 +13,48 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // handle is a document as the packages keeper, linked and recoverylist see it. Each of them declares and documents the
 // methods that it needs. On Doc itself these methods would be public API.
 type handle struct{ *Doc }
 
-func (h handle) Gone() <-chan struct{}                 { return h.gone }
-func (h handle) CheckRemoved() error                   { return h.checkRemoved() }
-func (h handle) CheckMember(ctx context.Context) error { return h.checkMember(ctx) }
+func (h handle) Gone() <-chan struct{}                 { return h.stored.Gone() }
+func (h handle) CheckRemoved() error                   { return h.stored.CheckRemoved() }
+func (h handle) CheckMember(ctx context.Context) error { return membership.CheckMember(ctx, &h.stored) }
 func (h handle) Forget(ctx context.Context) error      { return h.replica.forget(ctx, h.Doc) }
 
-func (h handle) Copy(ctx context.Context) (*crdt.Doc, error) { return h.openCopy(ctx) }
+func (h handle) Copy(ctx context.Context) (*crdt.Doc, error) { return h.stored.OpenCopy(ctx) }
 
 func (h handle) Introduce(ctx context.Context, who peer.AddrInfo) error {
 	p, ok := h.asPrivate()
 	if !ok {
 		return fmt.Errorf("introduce a member of %s: the document is not private: %w", h.id, crdt.ErrVersion)
 	}
-	return p.introduce(ctx, who)
+	return p.members.Introduce(ctx, who)
 }
 
 func (h handle) Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error {
-	return local{h.Doc}.Read(ctx, f)
+	return h.stored.Read(ctx, f)
 }
 
 func (h handle) PullProven(ctx context.Context, from peer.ID) error {
-	h.proven.Add(from)
-	_, err := h.pull(ctx, from)
+	h.carrier.Proven().Add(from)
+	_, err := h.carrier.Pull(ctx, from)
 	return err
 }
 
 func (h handle) ChangeMembers(ctx context.Context, f func(*crdt.Doc, func(crdt.Amendment) error) error) error {
-	_, err := h.changeMembers(ctx, func(m *amending) error { return f(m.core, m.amend) })
+	_, err := membership.Change(ctx, &h.stored, func(m *membership.Amending) error { return f(m.Core, m.Amend) })
 	return err
 }
 
 func (h handle) Expel(ctx context.Context, device commit.Author) error {
-	h.syncBriefly(ctx) // an index of devices holds no work of the user
+	h.syncIfPrivate(ctx) // an index of devices holds no work of the user
 	_, err := h.remove(ctx, device, RemoveOptions{Device: true})
 	return err
 }
@@ -61,7 +63,7 @@ func (h handle) Expel(ctx context.Context, device commit.Author) error {
 func (h handle) RecoveryKey(ctx context.Context) (key commit.Author, ok bool) {
 	var members roster.List
 	if b, err := h.replica.store.Block(ctx, h.id); err != nil {
-		members, _ = h.Devices(ctx) // a damaged document is not listed
+		members, _ = h.stored.Devices(ctx) // a damaged document is not listed
 	} else if _, a := roster.AmendmentOf(b); a != nil {
 		for _, g := range a.Grants {
 			members = append(members, crdt.Device{Grant: g})
@@ -73,11 +75,11 @@ func (h handle) RecoveryKey(ctx context.Context) (key commit.Author, ok bool) {
 	return key, false
 }
 
-func (h handle) InWorkspace(ctx context.Context) bool { return h.findWorkspace(ctx) != nil }
+func (h handle) InWorkspace(ctx context.Context) bool { return h.place.FindWorkspace(ctx) != nil }
 
 // Stored reports whether all the commits are stored durably.
 func (h handle) Stored(ctx context.Context, ids []commit.ID) (bool, error) {
-	return query(ctx, h.Doc, func(s *state) bool { return s.stores(ids) })
+	return stored.Query(ctx, &h.stored, func(s *stored.State) bool { return s.Stores(ids) })
 }
 
 // view is the replica as one of those packages sees it. D is that package's interface for a document.
@@ -123,14 +125,14 @@ func (v view[D]) Ensure(ctx context.Context, id commit.ID, h store.History) (D, 
 
 func (v view[D]) Fetch(ctx context.Context, id commit.ID, name string, from peer.ID, amendments []commit.ID) error {
 	_, err := v.r.obtain(ctx, id, v.r.freeName(name, id), func(d *privateDoc, isNew bool) error {
-		err := d.fetch(ctx, nil, peer.AddrInfo{ID: from})
+		err := d.carrier.Fetch(ctx, nil, peer.AddrInfo{ID: from})
 		if isNew && len(amendments) > 0 { // also after a failure: a base may have arrived
 			err = cmp.Or(d.checkHeads(ctx, from, amendments), err)
 		}
 		if err != nil {
 			return err
 		}
-		return d.checkMember(ctx)
+		return membership.CheckMember(ctx, &d.stored)
 	})
 	return err
 }

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/candidate"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 )
 
@@ -39,7 +39,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 		}
 		return nil, fmt.Errorf("import %s as %q: the document already exists as %q: %w", a.Doc, HideTickets(name), d.name, ErrName)
 	}
-	if _, err := d.absorb(context.WithValue(ctx, blamedPeerKey{}, peer.ID("")), "", b); err != nil {
+	if _, err := candidate.Absorb(stored.BlameArchive(ctx), &d.stored, "", b); err != nil {
 		return nil, fmt.Errorf("import %s: nothing was changed: %w", d.id, err)
 	}
 	d.syncer.AnnounceSoon()
@@ -48,11 +48,11 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 
 // ensureArchive verifies an archive, and adds its document if that is new. Otherwise the caller must pass the candidate
 // to absorb.
-func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name string) (d *Doc, b *candidate, created bool, err error) {
-	if err := guardArchive(a, func() (err error) { b, err = r.verify(a); return err }); err != nil {
+func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name string) (d *Doc, b *candidate.Candidate, created bool, err error) {
+	if err := guardArchive(a, func() (err error) { b, err = candidate.FromArchive(r.set, a); return err }); err != nil {
 		return nil, nil, false, err
 	}
-	h, err := b.history()
+	h, err := b.History()
 	if err == nil && h.Private {
 		err = r.dropPlaceholder(ctx, a.Doc)
 	}
@@ -61,7 +61,7 @@ func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name st
 	}
 	d, created, err = r.ensure(ctx, a.Doc, name, h)
 	if created {
-		err = d.saveCheckpoints(context.WithoutCancel(ctx), b)
+		err = candidate.SaveCheckpoints(context.WithoutCancel(ctx), &d.stored, b)
 	}
 	return d, b, created, err
 }
@@ -77,34 +77,13 @@ func readArchive(ctx context.Context, in io.Reader) (a *archive.Archive, err err
 	return a, err
 }
 
-// verify applies an archive to an empty document, which checks that it is whole and authentic.
-func (r *Replica) verify(a *archive.Archive) (b *candidate, err error) {
-	b = &candidate{base: a.Base, signed: a.Heads, blocks: newBlockCache(r.store)}
-	b.blocks.keep(a.Blocks...)
-	if b.core, err = a.Open(r.author, b.blocks); err != nil {
-		return nil, err
-	}
-	report, err := a.Import(b.core)
-	if err != nil {
-		return nil, err
-	}
-	if rejected := invalid(report); len(rejected) > 0 {
-		return nil, fmt.Errorf("import %s: %w: %w", a.Doc, archive.ErrIncomplete, rejected[0].Err)
-	}
-	b.applied = report.Applied
-	return b, nil
-}
-
-// archiveRemedy is the advice for an archive that causes a panic.
-const archiveRemedy = "nothing was imported; try a newer p2pnode"
-
 // guardArchive calls f, which reads an archive, and turns a panic into a DamagedError. a may be nil.
 func guardArchive(a *archive.Archive, f func() error) error {
 	c, err := callback.Recover(f)
 	if c == nil {
 		return err
 	}
-	e := &DamagedError{Cause: c, Remedy: archiveRemedy}
+	e := &DamagedError{Cause: c, Remedy: stored.ArchiveRemedy}
 	if a != nil {
 		e.Doc = a.Doc
 	}

@@ -11,9 +11,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // KeepOptions configure a replica as a keeper. With the zero value it keeps no document.
@@ -54,8 +55,8 @@ func (r *Replica) openKeeping(ctx context.Context) (err error) {
 		policy.Owners = append(policy.Owners, owner)
 	}
 	device := keeper.Options{
-		Key: r.o.Key, Host: r.o.Host, Records: store.Gate(r.o.Store, r.disk), Attachments: o.Attachments, Logger: r.log,
-		Online: r.Online, OnFault: r.o.OnFault,
+		Key: r.o.Key, Host: r.o.Host, Records: r.set.Records(), Attachments: o.Attachments, Logger: r.log,
+		Online: r.station.Online, OnFault: r.o.OnFault,
 	}
 	if r.keeperClient, err = keeper.OpenClient(ctx, device, view[keeper.Original]{r}.Find); err != nil {
 		return err
@@ -81,21 +82,25 @@ func (k *docKeeping) current() []commit.Author {
 
 // noteKeeping informs the keeper server or client of changes in a state that was loaded or written. The document's mu
 // is held.
-func (d *privateDoc) noteKeeping(s *state) {
+func (d *privateDoc) noteKeeping(s *stored.State) {
 	r := d.replica
-	kept := r.keeperServer.Measured(d.id, s.tip)
-	amendments := s.core.Amendments()
-	log := [2]uint64{s.tip.First, s.tip.End}
-	changed, amended := d.keeping.log != log, d.keeping.amendments != len(amendments)
-	d.keeping.log, d.keeping.amendments = log, len(amendments)
+	kept := r.keeperServer.Measured(d.id, s.Tip)
+	amendments := s.Core.AmendmentCount()
+	log := [2]uint64{s.Tip.First, s.Tip.End}
+	changed, amended := d.keeping.log != log, d.keeping.amendments != amendments
+	d.keeping.log, d.keeping.amendments = log, amendments
 	if kept && changed {
 		r.keeperServer.TendSoon(handle{d.Doc})
 	}
-	if !amended || len(keep.Addrs(amendments)) == 0 {
+	if !amended {
+		return
+	}
+	addrs := keep.Addrs(roster.Authority(s.Core))
+	if len(addrs) == 0 {
 		return
 	}
 	var keepers []commit.Author
-	for _, m := range s.core.Devices() {
+	for _, m := range s.Core.Devices() {
 		if m.Keeper {
 			keepers = append(keepers, m.Card.Device)
 		}
@@ -104,8 +109,8 @@ func (d *privateDoc) noteKeeping(s *state) {
 	switch granted := slices.Contains(keepers, r.author); {
 	case granted && len(r.keeperServer.Ledger().Policy().Owners) > 0:
 		r.keeperServer.TendSoon(handle{d.Doc}) // a restored document has no account yet
-	case !granted && !kept && s.core.Role(r.author) > commit.None:
-		r.spawn(func() { r.keeperClient.Record(handle{d.Doc}, amendments, d.keeping.current) })
+	case !granted && !kept && s.Core.Role(r.author) > commit.None:
+		r.set.Spawn(func() { r.keeperClient.Record(handle{d.Doc}, addrs, d.keeping.current) })
 	}
 }
 
@@ -137,7 +142,7 @@ var (
 
 // Keepers returns the keepers of a private document, with the addresses in their grants.
 func (d *Doc) Keepers(ctx context.Context) ([]peer.AddrInfo, error) {
-	return query(ctx, d, func(s *state) []peer.AddrInfo { return roster.Keepers(s.core) })
+	return stored.Query(ctx, &d.stored, func(s *stored.State) []peer.AddrInfo { return roster.Keepers(s.Core) })
 }
 
 // AddKeeper makes a peer a keeper of a private document: it stores and forwards commits and attachments, and gets no
@@ -146,11 +151,35 @@ func (d *Doc) Keepers(ctx context.Context) ([]peer.AddrInfo, error) {
 //
 // AddKeeper fetches the peer's card, and grants nothing if the peer is unreachable or refuses the document with
 // [ErrNoKeeper], [ErrNotServed] or [ErrQuota]. It returns once the keeper has the commits on disk. Attachments follow:
-// see [Doc.WaitKept].
+// see [Doc.WaitKept]. If the keeper of a workspace is added again, it also takes back the documents that it has dropped.
 func (d *Doc) AddKeeper(ctx context.Context, keeper peer.AddrInfo) error {
-	return addingKeeper(keeper, d.whileOpen(ctx, func(ctx context.Context) error {
-		return d.replica.keeperClient.Add(ctx, handle{d}, keeper)
-	}))
+	return addingKeeper(keeper, d.stored.WhileOpen(ctx, func(ctx context.Context) error { return d.addKeeper(ctx, keeper) }))
+}
+
+func (d *Doc) addKeeper(ctx context.Context, keeper peer.AddrInfo) error {
+	r := d.replica
+	device, _ := roster.Device(keeper.ID) // Add refuses another kind of key
+	again, err := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return roster.Everyone(s.Core).Has(device) })
+	if err != nil {
+		return err
+	}
+	if err := r.keeperClient.Add(ctx, handle{d}, keeper); err != nil {
+		return err
+	}
+
+	// A new keeper is offered a workspace's documents in the background. But no offer brings back a dropped one.
+	w := d.place.Indexed()
+	if w == nil || !again {
+		return nil
+	}
+	return w.ForEach(ctx, func(doc *spaces.Doc) error {
+		page, err := r.Lookup(doc.ID())
+		if err != nil {
+			return err
+		}
+		w.TendNow(ctx, doc)
+		return r.keeperClient.Send(ctx, handle{page}, keeper)
+	})
 }
 
 // AddKeeperCard is AddKeeper for a keeper whose card is known. It needs no connection: the keeper is offered the
@@ -204,7 +233,7 @@ func (r *Replica) Kept(ctx context.Context) (list []KeptDoc, err error) {
 			continue
 		}
 		lacks, err := r.keeperServer.Lacks(ctx, handle{d})
-		if err != nil && !d.forgotten() {
+		if err != nil && !d.stored.Forgotten() {
 			return nil, fmt.Errorf("list kept documents: %w", err)
 		}
 		x := KeptDoc{ID: a.Doc, Owner: roster.Peer(a.Owner), HistorySize: a.History, AttachmentsSize: a.Attachments, Incomplete: len(lacks)}

@@ -9,8 +9,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/departure"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 )
 
 const (
@@ -32,9 +34,9 @@ func (r *Replica) Indexes() []*Doc {
 	return slices.DeleteFunc(r.allDocs(), func(d *Doc) bool { return !d.isIndex() })
 }
 
-// linking is admitCall, but it does not call f if ctx has ended.
+// linking is AdmitCall, but it does not call f if ctx has ended.
 func (r *Replica) linking(ctx context.Context, f func(context.Context) error) error {
-	return r.admitCall(ctx, func(ctx context.Context) error {
+	return r.set.AdmitCall(ctx, func(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -50,7 +52,7 @@ func (r *Replica) linking(ctx context.Context, f func(context.Context) error) er
 // Any holder of the ticket can become that device.
 func (r *Replica) Link(ctx context.Context, name string) (t Ticket, err error) {
 	err = r.linking(ctx, func(ctx context.Context) error {
-		if !r.Online() {
+		if !r.station.Online() {
 			return ErrOffline
 		}
 		return r.links.Invite(ctx, name, func(index linked.Doc) (err error) {
@@ -84,14 +86,14 @@ func (r *Replica) JoinLink(ctx context.Context, t Ticket, name string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, linkWaitTime)
 	defer cancel()
-	for _, err := range d.Watch(ctx) {
+	for _, err := range d.stored.Watch(ctx) {
 		if r.links.Served(ctx, handle{d}) || err != nil {
 			break
 		}
 	}
 	// The device is linked by now, and Run repeats the following steps if they fail.
 	_ = r.linking(ctx, r.links.Sync)
-	d.syncBriefly(ctx)
+	d.syncIfPrivate(ctx)
 	return nil
 }
 
@@ -99,7 +101,7 @@ func (r *Replica) joinLink(ctx context.Context, t Ticket, name string) (index *D
 	switch {
 	case !t.Link || !t.Encrypted || t.Secret == nil || t.Peer.ID == "":
 		return nil, fmt.Errorf("%w that links devices: get one from the other device (device link, Replica.Link)", ErrTicket)
-	case !r.Online():
+	case !r.station.Online():
 		return nil, ErrOffline
 	case t.Peer.ID == r.o.Host.ID():
 		return nil, fmt.Errorf("%w for this device, which issued it: use it on the other one", ErrTicket)
@@ -185,7 +187,7 @@ func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unli
 		}
 		return r.links.Unlink(ctx, device, func(stray func(crdt.Device) bool) (err error) {
 			result, err = r.removeEverywhere(ctx, device, stray)
-			result.Unsynced, result.Unfetched = short.unsynced, short.unfetched
+			result.Unsynced, result.Unfetched = short.Unsynced, convert(short.Unfetched, exportEntry)
 			return err
 		})
 	})
@@ -196,22 +198,22 @@ func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unli
 }
 
 // prepareUnlink is prepareDeparture for all documents that have a device as another member.
-func (r *Replica) prepareUnlink(ctx context.Context, device commit.Author) (shortfall, error) {
-	var roots []*privateDoc
+func (r *Replica) prepareUnlink(ctx context.Context, device commit.Author) (departure.Shortfall, error) {
+	var roots []*spaces.Doc
 	for _, d := range r.private.only(r.Docs()) {
 		circle, _ := d.mesh.ReadCircle(ctx) // the removal gets the same error
-		if circle.Has(device) && d.findWorkspace(ctx) == nil {
-			roots = append(roots, d)
+		if circle.Has(device) && d.place.FindWorkspace(ctx) == nil {
+			roots = append(roots, d.place)
 		}
 	}
-	return r.prepareDeparture(ctx, departure{who: device, oneDevice: true}, roots...)
+	return r.departures.Prepare(ctx, departure.Plan{Who: device, OneDevice: true}, roots...)
 }
 
 // removeEverywhere removes a device from all documents in which this one has a higher role.
 func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, stray func(crdt.Device) bool) (result Unlinked, err error) {
 	var docs, following []*privateDoc
 	for _, d := range r.private.only(r.Docs()) {
-		if d.touch(ctx) == nil && d.Workspace() != nil {
+		if d.stored.Touch(ctx) == nil && d.place.Workspace() != nil {
 			following = append(following, d)
 		} else {
 			docs = append(docs, d)
@@ -219,7 +221,7 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 	}
 
 	for _, d := range docs {
-		members, err := d.Devices(ctx)
+		members, err := d.stored.Devices(ctx)
 		if err == nil && roster.List(members).Has(device) {
 			var removal Removal
 			if removal, err = d.remove(ctx, device, RemoveOptions{Device: true}); err == nil {
@@ -240,10 +242,10 @@ func (r *Replica) removeEverywhere(ctx context.Context, device commit.Author, st
 
 	// An index stands for the documents of its workspace, but for those that its removal does not reach.
 	for _, d := range following {
-		if w := d.Workspace(); w != nil && d.Shuns(device) {
-			w.tendNow(ctx, d)
-			result.Missing = append(result.Missing, d.orphans(ctx, w.space.team.Load().Members)...)
-			if role, err := d.Role(ctx, device); err != nil || role > commit.None {
+		if w := d.place.Workspace(); w != nil && d.place.Shuns(device) {
+			w.TendNow(ctx, d.place)
+			result.Missing = append(result.Missing, r.departures.Orphans(ctx, d.place, w.Team().Members)...)
+			if role, err := d.stored.Role(ctx, device); err != nil || role > commit.None {
 				result.Remains = append(result.Remains, d.Doc)
 			}
 		}

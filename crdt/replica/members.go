@@ -1,16 +1,14 @@
 package replica
 
 import (
-	"cmp"
 	"context"
-	"crypto/ed25519"
-	"fmt"
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 )
 
 // Card returns this device's contact card, with which a manager invites it to a private document.
@@ -49,102 +47,15 @@ func (r *Replica) CreatePrivate(ctx context.Context, name string, o PrivateOptio
 
 // Devices returns the members of a private document, with its recovery key and keepers.
 func (d *Doc) Devices(ctx context.Context) ([]crdt.Device, error) {
-	return query(ctx, d, func(s *state) []crdt.Device { return s.core.Devices() })
+	return d.stored.Devices(ctx)
 }
 
 // Amend changes the membership of a private document: see [crdt.Doc.Amend]. In the same write it replaces the key
 // after a removal, and wraps the keys for new members. It returns the amendment's ID once all that is on disk.
 // InviteCard, SetRole and Remove are the usual ways to call it; they check more.
 func (d *Doc) Amend(ctx context.Context, a crdt.Amendment) (commit.ID, error) {
-	return d.changeMembers(ctx, func(m *amending) error { return m.amend(a) })
+	return membership.Change(ctx, &d.stored, func(m *membership.Amending) error { return m.Amend(a) })
 }
 
-// amending is a change that amends the membership.
-type amending struct {
-	*change
-	core *crdt.Doc
-	last commit.ID // the latest amendment, or zero
-	// removes is set once an amendment has ended a grant.
-	removes bool
-}
-
-// amend makes an amendment in a document that has members of its own. After a refusal the state is intact.
-func (m *amending) amend(a crdt.Amendment) error {
-	if err := checkOwnMembers(m.core); err != nil {
-		return err
-	}
-	if err := m.emit(a); err != nil {
-		return err
-	}
-	m.removes = m.removes || a.Remove != nil
-	return nil
-}
-
-// emit makes an amendment in any document, and leaves a new key to the next edit.
-func (m *amending) emit(a crdt.Amendment) error {
-	b, head, report, err := m.core.Amend(m.key, m.now, a)
-	if err != nil {
-		return err
-	}
-	m.add(b)
-	m.report.Void = append(m.report.Void, report.Void...)
-	m.report.Restored = append(m.report.Restored, report.Restored...)
-	m.last = head.ID
-	return nil
-}
-
-// changeMembers writes the amendments that f makes, with a new key if they remove a member, and with keys for new
-// members. It returns the last amendment, or the zero ID.
-func (d *Doc) changeMembers(ctx context.Context, f func(*amending) error) (commit.ID, error) {
-	if err := d.takeTurn(ctx); err != nil {
-		return commit.ID{}, fmt.Errorf("change members of %s: %w", d.id, err)
-	}
-	id, err := d.version.changeMembersInTurn(ctx, f)
-	d.turn.Unlock()
-	return id, d.explainRole(ctx, err)
-}
-
-func (d *privateDoc) changeMembersInTurn(ctx context.Context, f func(*amending) error) (commit.ID, error) {
-	if err := d.checkRemoved(); err != nil {
-		return commit.ID{}, err
-	}
-	var m amending
-	var refused error // the pending edits of others must still be written
-	_, err := d.writeInTurn(ctx, func(c *change) error {
-		if err := c.mergeHeads(); err != nil {
-			return err
-		}
-		m = amending{change: c, core: c.state.core}
-		refused = f(&m)
-		if m.last == (commit.ID{}) {
-			return nil
-		}
-		if m.removes {
-			if err := c.rekey(); err != nil {
-				return err
-			}
-		}
-		return c.supply()
-	})
-	if err := cmp.Or(err, refused); err != nil {
-		return commit.ID{}, err
-	}
-	return m.last, nil
-}
-
-// rekey starts a new epoch if an edit needs one.
-func (c *change) rekey() error { return c.repeat(c.state.core.Rekey) }
-
-// supply wraps keys for the readers that lack them.
-func (c *change) supply() error { return c.repeat(c.state.core.Supply) }
-
-// repeat calls next and adds its commit, until next makes none.
-func (c *change) repeat(next func(ed25519.PrivateKey, uint64) (block.Block, crdt.Head, error)) error {
-	for {
-		b, _, err := next(c.key, c.now)
-		if err != nil || b.Size() == 0 {
-			return err
-		}
-		c.add(b)
-	}
-}
+// ErrInWorkspace means an attempt to change the members of one document of a workspace.
+var ErrInWorkspace = membership.ErrInWorkspace

@@ -2,12 +2,14 @@ package replica
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
 // Locator connects the members of private documents. A member's peer ID follows from the roster. Its addresses are
@@ -32,14 +34,6 @@ type Introducer interface {
 	Forget(ctx context.Context, topic string) error
 }
 
-// recordPeer remembers a peer that has proven to know the document. A failure is only logged, since the peer soon
-// proves it again.
-func (d *Doc) recordPeer(ctx context.Context, p peer.ID) {
-	if err := d.syncer.Remember(ctx, peer.AddrInfo{ID: p}); err != nil && ctx.Err() == nil {
-		d.replica.log.Info("record peer of document", "doc", d.id, "peer", p, "err", err)
-	}
-}
-
 // forgetPeers removes the recorded peers of a forgotten document. A failure is only logged, since the Introducer
 // removes stale records later by itself.
 func (d *Doc) forgetPeers(ctx context.Context) {
@@ -51,3 +45,11 @@ func (d *Doc) forgetPeers(ctx context.Context) {
 		d.replica.log.Info("forget peers of document", "doc", d.id, "err", err)
 	}
 }
+
+// StatusError is a peer's refusal of a request.
+type StatusError struct {
+	Peer   peer.ID
+	Status wire.Status
+}
+
+func (e *StatusError) Error() string { return fmt.Sprintf("peer %s answers: %s", e.Peer, e.Status) }

@@ -7,9 +7,15 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/compaction"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
@@ -24,18 +30,23 @@ type privateShelf struct {
 // version.
 type privateDoc struct {
 	*Doc
-	mesh         *meshsync.Doc
-	supplying    atomic.Bool // supplyKeys is scheduled
-	wantsHorizon atomic.Bool // the last result of needsHorizon, which can be read without keeping the document loaded
-	place        place
+	mesh       *meshsync.Doc
+	members    *membersync.Doc
+	compaction *compaction.Doc
+	workspace  atomic.Pointer[Workspace] // nil until an index is first asked for it
 
 	// The document's mu guards the following.
 	keeping docKeeping
-	horizon horizonWatch
 }
 
 func (x *privateShelf) open(doc *Doc) (version, syncer.Syncer) {
-	d := &privateDoc{Doc: doc, mesh: x.replica.mesh.NewDoc(doc.forSyncer())}
+	d := &privateDoc{Doc: doc}
+	d.stored.Init(x.replica.set, stored.Entry{ID: d.id, Name: d.name, Private: true}, d)
+	d.carrier = carrier.New(&d.stored, &x.replica.station)
+	d.place = x.replica.spaces.NewDoc(d.carrier, d.noteRemoval)
+	d.members = d.place.Members()
+	d.mesh = d.members.Mesh()
+	d.compaction = compaction.New(x.replica.o.compaction(), d.members, d.IsKeeper)
 	return d, d.mesh
 }
 
@@ -60,6 +71,9 @@ func (x *privateShelf) find(topic [32]byte) *privateDoc {
 	return x.byTopic[topic]
 }
 
+// byID returns the document with an ID, or nil.
+func (x *privateShelf) byID(id commit.ID) *privateDoc { return x.find(wire.Topic(id)) }
+
 // only returns the private ones of these documents, in their order.
 func (x *privateShelf) only(docs []*Doc) (list []*privateDoc) {
 	for _, d := range docs {
@@ -74,47 +88,36 @@ func (x *privateShelf) only(docs []*Doc) (list []*privateDoc) {
 func (x *privateShelf) meshOptions() meshsync.Options {
 	r := x.replica
 	return meshsync.Options{
-		Key: r.o.Key, Host: r.o.Host, Locator: r.o.Locator, Interval: r.o.Interval,
-		Store: r.store, Addresses: r.addresses, Counts: &r.counts, Logger: r.log,
-		Find: x.findMesh, IndexOf: x.indexOf, DocsLock: r.docsLock, MembersChanged: r.changes.notify, Lacking: x.offerAgain,
-		Alive: r.alive, Online: r.Online, Running: r.runs.Load, Background: r.background, Lingering: r.lingering,
-		IsBusy: isBusy, IsDenied: isDenied, OnFault: r.o.OnFault,
-		Request: func(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, wire.Status, error) {
-			return r.exchange(ctx, to, wire.PrivateProtocol, request)
-		},
+		Set: r.set, Station: &r.station, Addresses: r.addresses, Relations: x, Locator: r.o.Locator, Interval: r.o.Interval,
 	}
 }
 
-// findMesh returns the syncer of the document with a topic, or nil.
-func (x *privateShelf) findMesh(topic [32]byte) *meshsync.Doc {
-	if d := x.find(topic); d != nil {
-		return d.mesh
-	}
-	return nil
-}
-
-// indexOf returns the index of a document's workspace, or the zero ID.
-func (x *privateShelf) indexOf(ctx context.Context, doc commit.ID) commit.ID {
+// IndexOf returns the index of a document's workspace, or the zero ID.
+func (x *privateShelf) IndexOf(ctx context.Context, doc commit.ID) commit.ID {
 	if d := x.replica.byID(doc); d != nil {
-		if w := d.findWorkspace(ctx); w != nil {
-			return w.index.id
+		if w := d.place.FindWorkspace(ctx); w != nil {
+			return w.Index().ID()
 		}
 	}
 	return commit.ID{}
 }
 
-// offerAgain offers a document to a member that lacks it, if that is a keeper.
-func (x *privateShelf) offerAgain(doc commit.ID, member commit.Author) {
+// OfferAgain offers a document to a member that lacks it, if that is a keeper.
+func (x *privateShelf) OfferAgain(doc commit.ID, member commit.Author) {
 	r := x.replica
-	if d := x.find(wire.Topic(doc)); d != nil {
-		r.spawn(func() { r.keeperClient.OfferAgain(handle{d.Doc}, member) })
+	if d := x.byID(doc); d != nil {
+		r.set.Spawn(func() { r.keeperClient.OfferAgain(handle{d.Doc}, member) })
 	}
 }
 
 // resumeLoaded schedules the background work of the documents that were loaded before Run.
 func (x *privateShelf) resumeLoaded(ctx context.Context) {
-	for _, d := range x.only(x.replica.resident.list()) {
-		_ = d.use(ctx, func(s *state) error { d.supplySoon(s); d.maintainHorizonSoon(s); return nil })
+	for _, d := range x.loaded() {
+		_ = d.stored.Use(ctx, func(s *stored.State) error {
+			d.place.Supplier().SupplySoon(s)
+			d.compaction.MaintainHorizonSoon(s)
+			return nil
+		})
 	}
 }
 
@@ -125,7 +128,7 @@ func (d *privateDoc) shelve() {
 
 func (d *privateDoc) unshelve() {
 	d.mesh.Remove()
-	d.replica.spaces.leave(d)
+	d.replica.spaces.Leave(d.place)
 
 	r := d.replica
 	r.mu.Lock()
@@ -133,47 +136,65 @@ func (d *privateDoc) unshelve() {
 	delete(r.private.byTopic, wire.Topic(d.id))
 }
 
-// noteLog updates the catalog and the keepers, and schedules the keys and votes that this device owes.
-func (d *privateDoc) noteLog(s *state) {
-	n := s.core.AmendmentCount()
-	amended := n != s.catalogued || n == 0
-	s.catalogued = n
-	d.notePlace(s, amended)
-	d.mesh.Update(s.core, s.tip, amended)
+// NoteLog updates the catalog and the keepers, and schedules the keys and votes that this device owes.
+func (d *privateDoc) NoteLog(s *stored.State, amended bool) {
+	d.place.NoteLog(s, amended)
+	d.mesh.Update(s.Core, s.Tip, amended)
 
-	d.supplySoon(s)
-	d.maintainHorizonSoon(s)
+	d.place.Supplier().SupplySoon(s)
+	d.compaction.MaintainHorizonSoon(s)
 	d.noteKeeping(s)
 }
 
 // noteChange has the linked devices brought up to date.
 func (d *privateDoc) noteChange() { d.replica.links.Touch(d.id) }
 
-// noteReceived forwards the commits to the neighbours, and acts on any recovery among them.
-func (d *privateDoc) noteReceived(ctx context.Context, from peer.ID, c *change) {
-	applied := c.report.Applied
-	d.mesh.Spread(from, applied, c.appliedHeads)
-	d.reportLostWork(ctx, applied)
+// NoteReceived forwards the commits to the neighbours, and acts on any recovery among them.
+func (d *privateDoc) NoteReceived(ctx context.Context, turn stored.Turn, from peer.ID, c *stored.Change) {
+	applied := c.Report.Applied
+	d.mesh.Spread(from, applied, c.AppliedHeads)
+	d.place.Recovery().ReportLostWork(ctx, turn, applied)
 	d.followRecovery(applied)
 }
 
-func (d *privateDoc) charge(from peer.ID, size uint64) error {
+func (d *privateDoc) Charge(from peer.ID, size uint64) error {
 	return d.replica.keeperServer.Charge(d.id, from, size)
 }
 
-// removedBy leaves the answer to the workspace, if there is one. A role that only the document has lost is granted again.
-func (d *privateDoc) removedBy() (commit.Author, bool) {
-	if w := d.Workspace(); w != nil {
-		return w.index.removedBy()
+// RemovedBy leaves the answer to the workspace, if there is one. A role that only the document has lost is granted again.
+func (d *privateDoc) RemovedBy() (commit.Author, bool) {
+	if w := d.place.Workspace(); w != nil {
+		return w.Index().Members().Mesh().RemovedBy()
 	}
 	return d.mesh.RemovedBy()
 }
 
-// introduce records the addresses of a peer that has a private document, and allows requests to it even if the local
-// roster does not name it yet.
-func (d *privateDoc) introduce(ctx context.Context, who peer.AddrInfo) error {
-	if !d.mesh.IsMember(who.ID) {
-		d.proven.Add(who.ID)
+// NoteWritten sends this device's commits to the members, and has the linked devices brought up to date.
+func (d *privateDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
+	d.place.NoteWritten(c)
+	if len(c.Own) > 0 {
+		d.mesh.Publish(c.Own, heads)
 	}
-	return d.mesh.Remember(ctx, who)
+	d.noteChange()
+}
+
+// loaded returns the private documents that are in memory.
+func (x *privateShelf) loaded() (list []*privateDoc) {
+	for _, doc := range x.replica.set.Loaded() {
+		if d := x.byID(doc.ID()); d != nil {
+			list = append(list, d)
+		}
+	}
+	return list
+}
+
+// noteRemoval hears that a member has proven this device's removal.
+func (d *privateDoc) noteRemoval(proof []block.Block) {
+	d.followRecovery(proof)
+	d.noteChange()
+	d.place.AnnounceRemoval()
+}
+
+func (d *privateDoc) Explain(ctx context.Context, err error) error {
+	return membership.Explain(ctx, &d.stored, err)
 }

@@ -8,8 +8,11 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/held"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
@@ -33,8 +36,11 @@ type publicDoc struct {
 func (x *publicShelf) open(doc *Doc) (version, syncer.Syncer) {
 	r := x.replica
 	d := &publicDoc{Doc: doc}
-	d.held = held.New(held.Options{Doc: d.id, Store: r.store, Logger: r.log, DocsLock: r.docsLock, Alive: d.alive, Redeem: d.redeemHeld})
-	d.topic = topicsync.New(x.topicOptions(), d.forSyncer(), d.held)
+	d.stored.Init(r.set, stored.Entry{ID: d.id, Name: d.name}, d)
+	d.held = held.New(held.Options{Doc: d.id, Store: r.store, Logger: r.log, DocsLock: r.set.ListLock, Alive: d.stored.Alive, Redeem: d.redeemHeld})
+	d.carrier = carrier.New(&d.stored, &r.station)
+	d.topic = topicsync.New(x.topicOptions(), d.carrier, d.held)
+	d.carrier.Bind(d, d.topic)
 	return d, d.topic
 }
 
@@ -52,8 +58,8 @@ func (x *publicShelf) beforeCreate() error { return nil }
 func (x *publicShelf) topicOptions() topicsync.Options {
 	r := x.replica
 	o := topicsync.Options{
-		Host: r.o.Host, Switch: &r.online, Interval: r.o.Interval, Hello: x.hello,
-		IsBusy: isBusy, OnFault: r.o.OnFault, Counts: &r.counts, Logger: r.log,
+		Host: r.o.Host, Switch: &r.station.Switch, Interval: r.o.Interval, Hello: x.hello,
+		OnFault: r.o.OnFault, Counts: &r.set.Counts, Logger: r.log,
 	}
 	if r.o.Topics != nil {
 		o.Join = x.joinTopic
@@ -82,10 +88,10 @@ func (t joinedTopic) Next(ctx context.Context) (topicsync.Message, error) {
 
 // hello asks a peer for its proof that it knows a document's ID. Any status but OK is a *StatusError.
 func (x *publicShelf) hello(ctx context.Context, to peer.ID, request []byte) (*stream.Stream, error) {
-	st, status, err := x.replica.exchange(ctx, to, wire.HelloProtocol, request)
+	st, status, err := x.replica.station.Exchange(ctx, to, wire.HelloProtocol, request)
 	if err == nil && status != wire.OK {
 		st.Release()
-		return nil, &StatusError{to, status}
+		return nil, x.replica.station.Refusal(to, status)
 	}
 	return st, err
 }
@@ -94,7 +100,7 @@ func (x *publicShelf) hello(ctx context.Context, to peer.ID, request []byte) (*s
 // document that the peer has proven to know, or nil.
 func (x *publicShelf) respond(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
 	r := x.replica
-	defer r.releaseServeSlot(from)
+	defer r.station.ReleaseServeSlot(from)
 	data, err := st.Rest(wire.RequestSizeMax)
 	if err != nil {
 		st.Abort()
@@ -119,18 +125,18 @@ func (x *publicShelf) respond(ctx context.Context, st *stream.Stream, from peer.
 		return nil
 	}
 
-	r.counts.Served.Add(1)
+	r.set.Counts.Served.Add(1)
 	defer st.ReplyBusyIfLate()()
-	err = d.guardPeer(ctx, from, func(ctx context.Context) error {
+	err = d.stored.GuardPeer(ctx, from, func(ctx context.Context) error {
 		switch req.Kind {
 		case wire.Hello:
 			return d.topic.AnswerHello(st, from)
 		case wire.Redeem:
 			return d.redeem(ctx, st, from, req.Secret)
 		case wire.Survey:
-			return d.answerSurvey(ctx, st, req.Ranges)
+			return d.carrier.AnswerSurvey(ctx, st, req.Ranges)
 		}
-		return d.send(ctx, st, from, req)
+		return d.carrier.Send(ctx, st, from, req)
 	})
 	if err != nil && !errors.Is(err, stream.ErrLate) {
 		r.log.Info("serve document", "doc", d.id, "peer", from, "err", err)
@@ -146,9 +152,9 @@ func (d *publicDoc) shelve() {
 
 // start starts the document's sync, if Run is active. The replica's mu is held.
 func (d *publicDoc) start() {
-	if start := d.replica.start; start != nil {
-		d.running.Add(1)
-		start(func(ctx context.Context) { defer d.running.Done(); d.topic.Run(ctx) })
+	done := d.stored.AddTask()
+	if !d.replica.station.Background(func(ctx context.Context) { defer done(); d.topic.Run(ctx) }) {
+		done()
 	}
 }
 
@@ -159,14 +165,21 @@ func (d *publicDoc) unshelve() {
 	delete(r.public.byTopic, wire.Topic(d.id))
 }
 
-// sendRequest ignores the signer, since the document's ID is the only proof.
-func (d *publicDoc) sendRequest(ctx context.Context, _ ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
-	return d.replica.exchange(ctx, to, wire.Protocol, req.Append(nil))
+// SendRequest ignores the signer, since the document's ID is the only proof.
+func (d *publicDoc) SendRequest(ctx context.Context, _ ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
+	return d.replica.station.Exchange(ctx, to, wire.Protocol, req.Append(nil))
 }
 
 // Version 1 has no catalog, keepers or linked devices to inform, and its topic forwards announcements by itself.
 
-func (d *publicDoc) noteLog(*state)                                 {}
-func (d *publicDoc) noteChange()                                    {}
-func (d *publicDoc) noteReceived(context.Context, peer.ID, *change) {}
-func (d *publicDoc) charge(peer.ID, uint64) error                   { return nil }
+func (d *publicDoc) NoteLog(*stored.State, bool)                                        {}
+func (d *publicDoc) noteChange()                                                        {}
+func (d *publicDoc) NoteReceived(context.Context, stored.Turn, peer.ID, *stored.Change) {}
+func (d *publicDoc) Charge(peer.ID, uint64) error                                       { return nil }
+
+// NoteWritten announces this device's commits.
+func (d *publicDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
+	if len(c.Own) > 0 {
+		d.topic.Publish(c.Own, heads)
+	}
+}

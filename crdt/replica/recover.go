@@ -1,17 +1,15 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/recovery"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 )
 
 // RecoverOptions describes a recovery. Doc is required.
@@ -41,10 +39,6 @@ type Recovery struct {
 // errNoRecoveryKey refuses a recovery key for a document of version 1.
 var errNoRecoveryKey = fmt.Errorf("only a private document has a recovery key: %w", crdt.ErrVersion)
 
-// errSameKey refuses a recovery that would leave the lost device in the document.
-var errSameKey = fmt.Errorf("nobody was removed: the lost device may have this device's key, as after restore --key, and a recovery "+
-	"needs a new device key; restore into a new repo without --key, or name another device as the lost one: %w", crdt.ErrMember)
-
 // Recover makes this device an owner of a private document in place of a lost or stolen one. It needs no role: the
 // recovery key catches up with the members and keepers that answer, signs the removal and the grant, replaces the
 // document's key, and supplies this device with the earlier ones. The key is not stored. Recover then syncs for up to
@@ -59,20 +53,28 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 		return nil, removal, err
 	}
 	defer admitted.End(&err)
-	heard := make(answers)
+	heard := make(recovery.Answers)
 	d, err := r.fetchAs(ctx, key, o, heard)
 	if err == nil {
-		removal, err = d.recover(ctx, key, o, heard)
+		err = d.checkCut(ctx, o.RemoveOptions)
 	}
 	if err != nil {
 		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 	}
-	for _, p := range o.From {
-		d.introduceMember(ctx, clonePeer(p))
+
+	e, err := d.place.Recovery().Recover(ctx, key.signing(), recovery.Target{Lost: o.Lost, Device: o.Device, Cut: o.Cut}, r.Card())
+	if err != nil {
+		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 	}
-	d.syncBriefly(ctx)
-	if w := d.indexed(); w != nil {
-		if _, err := w.Settle(ctx, SettleOptions{Key: &key}); err != nil {
+	removal = removalOf(e)
+	removal.Recovery = Recovery{Reached: heard.Count(), Unreached: heard.Silent(e.Staying, r.author)}
+
+	for _, p := range o.From {
+		d.members.IntroduceMember(ctx, clonePeer(p))
+	}
+	d.members.SyncBriefly(ctx)
+	if w := d.place.Indexed(); w != nil {
+		if _, err := w.Settle(ctx, spaces.SettleOptions{Key: key.signing()}); err != nil {
 			return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 		}
 	}
@@ -80,138 +82,4 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 	}
 	return d.Doc, removal, nil
-}
-
-func (d *privateDoc) recover(ctx context.Context, key RecoveryKey, o RecoverOptions, heard answers) (removal Removal, err error) {
-	r := d.replica
-	cloned, err := r.store.Cloned(ctx, d.id)
-	if err := cmp.Or(err, d.checkCut(ctx, o.RemoveOptions)); err != nil {
-		return removal, err
-	}
-	err = d.commitAs(ctx, key, func(m *amending) (err error) {
-		if err := checkOwnMembers(m.core); err != nil {
-			return err
-		}
-		mayBeLost := cloned && o.Lost == (commit.Author{}) && roster.Everyone(m.core).Has(r.author)
-		if mayBeLost || o.Lost == r.author {
-			return errSameKey
-		}
-		removal, err = m.recover(r.Card(), o)
-		removal.Recovery = Recovery{Reached: heard.count(), Unreached: heard.silent(m.core.Devices(), r.author)}
-		return err
-	})
-	if err != nil {
-		return Removal{}, err
-	}
-	return removal, nil
-}
-
-// commitAs runs f with the recovery key as the author, and stores its commits. That takes a copy of the document, since
-// a crdt.Doc has one author.
-func (d *privateDoc) commitAs(ctx context.Context, key RecoveryKey, f func(*amending) error) error {
-	a, err := d.archive(ctx)
-	if err != nil {
-		return err
-	}
-
-	// Build the copy from an archive, and run f on it.
-	s := &state{blocks: newBlockCache(d.replica.store)}
-	m := &amending{change: &change{state: s, key: key.signing(), now: uint64(time.Now().UnixMilli())}}
-	err = d.guardCopy(func() (err error) {
-		s.blocks.keep(a.Blocks...)
-		if s.core, err = a.Open(commit.AuthorOf(m.key), s.blocks); err != nil {
-			return err
-		}
-		if err := s.core.Unlock(m.key); err != nil {
-			return err
-		}
-		if _, err := a.Import(s.core); err != nil {
-			return err
-		}
-		m.core = s.core
-		if m.core.Role(commit.AuthorOf(m.key)) != commit.Recovery {
-			return fmt.Errorf("%w: it belongs to another document", ErrRecoveryKey)
-		}
-		m.core.Hold(func() error { return d.hold(s) }) // the copy needs no lock
-		if err := m.mergeHeads(); err != nil {
-			return err
-		}
-		return f(m)
-	})
-	if err != nil || len(m.own) == 0 {
-		return err
-	}
-
-	// The document itself takes the new commits, with the copy's signed heads.
-	heads, err := s.core.Heads()
-	if err != nil {
-		return err
-	}
-	return d.storeOwn(ctx, m.own, heads)
-}
-
-// recover makes a card's device an owner, and removes the lost one.
-func (m *amending) recover(card commit.Card, o RecoverOptions) (Removal, error) {
-	before := roster.Of(m.core)
-	lost, err := lostOwner(before, card.Device, o)
-	if err != nil {
-		return Removal{}, err
-	}
-	grants := []commit.Grant{{Card: card, Role: commit.Owner}}
-	var x crdt.Removal
-	switch {
-	case lost != commit.Author{}:
-		if x, err = roster.Target(m.core, lost, o.Device); err == nil {
-			x.Cut = o.Cut
-			err = roster.Revoke(m.core, m.amend, x, grants)
-		}
-	case m.core.Role(card.Device) < commit.Owner: // concurrent recoveries have left no owner
-		err = m.amend(crdt.Amendment{Grants: grants})
-	default:
-		return Removal{}, nil
-	}
-	if err != nil {
-		return Removal{}, err
-	}
-	removal := removalEffect(before, m.core.Devices(), x)
-	removal.Commit = m.last
-	removal.Invited = roster.List(removal.Invited).Filter(func(d crdt.Device) bool { return d.Card.Device != card.Device })
-	return removal, cmp.Or(m.rekey(), m.supply())
-}
-
-// lostOwner returns the key that a recovery by the device me removes, or zero if there is no other owner.
-func lostOwner(r roster.List, me commit.Author, o RecoverOptions) (commit.Author, error) {
-	if o.Lost != (commit.Author{}) {
-		return o.Lost, nil
-	}
-	owners := r.Filter(func(m crdt.Device) bool { return m.Role == commit.Owner && m.Card.Device != me })
-	self, _ := r.Find(me)
-	inviter, _ := r.Find(self.By)
-	switch {
-	case self.Role == commit.Owner && len(owners) > 0:
-		return commit.Author{}, fmt.Errorf("this device is one of %d owners; name the lost one: %w", len(owners)+1, crdt.ErrMember)
-	case self.Role == commit.Owner && inviter.Role != commit.Recovery: // else the recovery is only repeated
-		return commit.Author{}, errSameKey
-	case len(owners) == 0 && len(o.Cut) > 0:
-		return commit.Author{}, fmt.Errorf("a cut needs the key of the lost device, and no other owner is left: %w", crdt.ErrMember)
-	case len(owners) == 0:
-		return commit.Author{}, nil
-	case len(owners) == 1, !o.Device && len(owners.Of(owners[0].Card.Person)) == len(owners):
-		return owners[0].Card.Device, nil
-	}
-	return commit.Author{}, fmt.Errorf("the document has %d owners; name the lost one: %w", len(owners), crdt.ErrMember)
-}
-
-// storeOwn adds commits that were made in a copy of the document.
-func (d *privateDoc) storeOwn(ctx context.Context, blocks []block.Block, heads []crdt.Head) error {
-	if err := d.takeTurn(ctx); err != nil {
-		return err
-	}
-	defer d.turn.Unlock()
-	c, err := d.writeInTurn(ctx, func(c *change) error { return c.apply(blocks, heads) })
-	if err == nil && len(c.report.Rejected) > 0 {
-		return c.report.Rejected[0].Err
-	}
-	d.syncer.AnnounceSoon()
-	return err
 }

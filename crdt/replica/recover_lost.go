@@ -3,26 +3,26 @@ package replica
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
 // LostWork returns the work of a lost device that has turned up after its recovery, and is void. Only an owner gets
 // any. [Doc.Reapply] takes it over, and a repeated recovery with a cut rejects it. The index of a workspace adds the
 // edits of all its documents that are here.
 func (d *Doc) LostWork(ctx context.Context) (w crdt.LostWork, err error) {
-	err = d.use(ctx, func(s *state) (err error) { w, err = s.core.LostWork(); return err })
-	space := d.indexed()
+	err = d.stored.Use(ctx, func(s *stored.State) (err error) { w, err = s.Core.LostWork(); return err })
+	space := d.place.Indexed()
 	if err != nil || space == nil {
 		return w, err
 	}
-	byDoc, err := space.lostEdits(ctx)
+	byDoc, err := space.LostEdits(ctx)
 	for _, edits := range byDoc {
 		w.Edits = append(w.Edits, edits...)
 	}
@@ -44,85 +44,26 @@ type ReapplyOptions struct {
 //
 // Call it on one device only: concurrent calls insert texts twice.
 func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
-	if _, ok := d.asPrivate(); !ok && o.Key != nil {
+	p, ok := d.asPrivate()
+	if !ok && o.Key != nil {
 		return w, errNoRecoveryKey
 	}
-	d.syncBriefly(ctx)
-	if w, err = d.reapply(ctx, o); err != nil {
+	if !ok {
+		return w, fmt.Errorf("change members of %s: the document is not private: %w", d.id, cmp.Or(d.stored.Alive(), ctx.Err(), crdt.ErrVersion))
+	}
+	d.syncIfPrivate(ctx)
+	if w, err = p.place.Recovery().Reapply(ctx, signerOf(o.Key)); err != nil {
 		return w, err
 	}
-	if space := d.indexed(); space != nil {
-		edits, err := space.reapply(ctx, o)
+	if space := d.place.Indexed(); space != nil {
+		edits, err := space.Reapply(ctx, signerOf(o.Key))
 		if err != nil {
 			return crdt.LostWork{}, err
 		}
 		w.Edits = append(w.Edits, edits...)
 	}
-	d.syncBriefly(ctx)
+	d.syncIfPrivate(ctx)
 	return w, nil
-}
-
-// reapply is Reapply for this document alone, without the network.
-func (d *Doc) reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
-	// The removals come first. With the recovery key they are made in its name.
-	remove := func(m *amending) (err error) {
-		me, _ := roster.Of(m.core).Find(d.replica.author)
-		if me.Role != commit.Owner {
-			return fmt.Errorf("apply lost work to %s: this device is no owner: %w", d.id, crdt.ErrRole)
-		}
-		if w, err = m.core.LostWork(); err != nil {
-			return err
-		}
-		if checkOwnMembers(m.core) != nil { // they are repeated in the workspace's index
-			return m.supply()
-		}
-		for _, a := range w.Removals {
-			if o.Key != nil { // its revocations must name an owner
-				a.Grants = append(a.Grants, me.Grant)
-			}
-			if err := m.amend(a); err != nil && !errors.Is(err, crdt.ErrMember) { // an earlier one may have voided its invitation
-				return err
-			}
-		}
-		return cmp.Or(m.rekey(), m.supply()) // after the removals, since all members get the lost device's keys
-	}
-
-	if o.Key != nil {
-		p, _ := d.asPrivate()
-		err = p.commitAs(ctx, *o.Key, remove)
-	} else {
-		_, err = d.changeMembers(ctx, remove)
-	}
-
-	if err == nil && len(w.Edits) > 0 { // under the key that the removals have made
-		_, err = d.commitGenerated(ctx, func(s *state) error { return s.core.ReapplyEdits() })
-	}
-	if errors.Is(err, crdt.ErrLocked) && o.Key == nil {
-		err = fmt.Errorf("%w; the recovery key opens the lost work: p2pnode doc reapply %s --key-file FILE", err, d.id)
-	}
-	if err != nil {
-		return crdt.LostWork{}, err
-	}
-	return w, nil
-}
-
-// reportLostWork logs that new commits hold lost work. The caller holds the turn.
-func (d *privateDoc) reportLostWork(ctx context.Context, applied []block.Block) {
-	var w crdt.LostWork
-	err := d.useInTurn(ctx, func(s *state) (err error) {
-		if slices.ContainsFunc(applied, func(b block.Block) bool {
-			id, _ := commit.IDOf(b.Cid())
-			author, _ := s.core.AuthorOf(id)
-			return s.core.Role(author) == commit.None
-		}) {
-			w, err = s.core.LostWork()
-		}
-		return err
-	})
-	if err == nil && !w.Empty() {
-		d.replica.log.Warn("a recovery has voided work of the lost device", "doc", d.id, "edits", len(w.Edits),
-			"removals", len(w.Removed), "invitations", len(w.Invited), "recover", "p2pnode doc reapply "+d.id.String())
-	}
 }
 
 // unlinkLost unlinks those removed devices that are lost. Otherwise this device would go on sharing documents with
@@ -150,7 +91,7 @@ func (r *Replica) unlinkLost(ctx context.Context, removal *Removal, named commit
 // replaced, since several devices may hear of the recovery at once.
 func (d *privateDoc) followRecovery(commits []block.Block) {
 	r := d.replica
-	if !r.links.IsLinked() || (d.place.space.Load() != nil && !d.IsWorkspace()) { // there the key removes creators that are not lost
+	if !r.links.IsLinked() || d.place.IsPage() { // there the key removes creators that are not lost
 		return
 	}
 	for _, b := range commits {
@@ -158,10 +99,10 @@ func (d *privateDoc) followRecovery(commits []block.Block) {
 		if a != nil && len(a.After) == 0 {
 			return // the document is new here, and its recoveries are old
 		}
-		if a == nil || a.Revocation == nil {
+		if a == nil || a.Revocation == nil || workspace.IsStamped(c.Author, a) {
 			continue
 		}
-		r.background(func(ctx context.Context) {
+		r.station.Background(func(ctx context.Context) {
 			if err := r.links.UnlinkCreator(ctx, handle{d.Doc}, c.Author, a); err != nil && ctx.Err() == nil {
 				r.log.Warn("unlink a lost device", "doc", d.id, "err", err)
 			}

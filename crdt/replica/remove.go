@@ -1,31 +1,17 @@
 package replica
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"maps"
-	"slices"
-	"time"
-
-	"github.com/ipfs/go-cid"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/departure"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
-// syncFirstTime is how long a call waits for members if it can go on without them, and loses nothing by that.
-const syncFirstTime = 5 * time.Second
-
 // ErrRemoved accompanies [crdt.ErrRole] on a device that was removed from a private document.
-var ErrRemoved = errors.New("this device was removed from the document")
-
-var errRemovedBefore = fmt.Errorf("already removed: %w", crdt.ErrMember)
+var ErrRemoved = stored.ErrRemoved
 
 // RemoveOptions are the terms of a removal. The zero value removes a person and keeps their work.
 type RemoveOptions struct {
@@ -77,7 +63,7 @@ func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 	if len(o.Cut) > 0 {
 		prepare = d.prepareCut
 	}
-	short, err := prepare(ctx, departure{who: who, oneDevice: o.Device, cut: o.Cut})
+	short, err := prepare(ctx, departure.Plan{Who: who, OneDevice: o.Device, Cut: o.Cut})
 	if err != nil {
 		return Removal{}, err
 	}
@@ -86,225 +72,45 @@ func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 	if err != nil {
 		return Removal{}, err
 	}
-	removal.Unsynced, removal.Unfetched = short.unsynced, short.unfetched
+	removal.Unsynced, removal.Unfetched = short.Unsynced, convert(short.Unfetched, exportEntry)
 	return removal, nil
 }
 
-// prepareCut waits for no commits, since a cut voids all that this node lacks on purpose.
-func (d *Doc) prepareCut(ctx context.Context, x departure) (shortfall, error) {
-	synced := d.syncBriefly(ctx)
-	leaving, err := query(ctx, d, func(s *state) roster.List { return x.atStake(s.core, d.replica.author) })
-	if len(leaving) > 0 {
-		salvaging, cancel := catchup.Within(ctx, salvageTime)
-		defer cancel()
-		d.salvage(salvaging, leaving, x.cut...)
+// prepareCut is prepareDeparture for a removal with a cut.
+func (d *Doc) prepareCut(ctx context.Context, x departure.Plan) (departure.Shortfall, error) {
+	p, ok := d.asPrivate()
+	if !ok { // the revocation is refused
+		return departure.Shortfall{}, nil
 	}
-	return shortfall{unsynced: !synced}, err
+	return d.replica.departures.PrepareCut(ctx, p.place, x)
 }
 
 // remove writes the revocation for Remove and for the unlinking of a device, which have prepared it. The result tells the
 // user the removal's effect, and which attachments are still missing here.
 func (d *Doc) remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
-	var result Removal
-	var after roster.List
-	id, err := d.changeMembers(ctx, func(m *amending) error {
-		x, err := roster.Target(m.core, who, o.Device)
-		if err != nil {
-			return err
-		}
-		before := roster.Of(m.core)
-		switch named := before.Named(x); {
-		case named.Has(d.replica.author):
-			return fmt.Errorf("remove %s from %s: that includes this device, and no member can resign; name one other device, or ask a higher role: %w", who, d.id, crdt.ErrRole)
-		case len(named) == 0 && len(o.Cut) == 0:
-			return fmt.Errorf("remove %s from %s: %w", who, d.id, errRemovedBefore)
-		}
-		x.Cut = o.Cut
-		err = roster.Revoke(m.core, m.amend, x, nil)
-		after = m.core.Devices()
-		result = removalEffect(before, after, x)
+	var e membership.Effect
+	_, err := membership.Change(ctx, &d.stored, func(m *membership.Amending) (err error) {
+		e, err = m.Revoke(who, o.Device, o.Cut)
 		return err
 	})
 	if err != nil {
 		return Removal{}, err
 	}
-	result.Commit, result.Missing = id, d.orphans(context.WithoutCancel(ctx), after)
+	result := removalOf(e)
+	result.Missing = d.replica.departures.Orphans(context.WithoutCancel(ctx), d.place, e.Staying)
 	if len(result.Missing) > 0 {
 		d.replica.log.Warn("attachments of a removed member are not on this node", "doc", d.id, "count", len(result.Missing))
 	}
 	return result, nil
 }
 
-// removalEffect describes the effect of a removal.
-func removalEffect(before, after roster.List, x crdt.Removal) Removal {
-	removed := before.Filter(func(m crdt.Device) bool { return !after.Has(m.Card.Device) })
-	invited := after.Filter(func(m crdt.Device) bool {
-		return m.Role < commit.Recovery && (removed.Has(m.By) || m.By == x.Device)
-	})
-	return Removal{Removed: removed, Invited: invited}
-}
-
-// syncBriefly syncs with the members that answer in time, and reports whether Sync has succeeded. The caller goes on
-// in any case.
-func (d *Doc) syncBriefly(ctx context.Context) bool {
-	if d.alive() != nil || !d.Private() || !d.replica.Online() {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
-	defer cancel()
-	err := d.Sync(ctx)
-	if err != nil {
-		d.replica.log.Debug("sync briefly", "doc", d.id, "err", err)
-	}
-	return err == nil
-}
-
-// checkRemoved fails once a member has proven this device's removal. The local copy still shows the role, but this
-// device's commits reach no member.
-func (d *Doc) checkRemoved() error {
-	if _, removed := d.Removed(); removed {
-		return d.removedError(fmt.Errorf("document %s: %w", d.id, crdt.ErrRole))
-	}
-	return nil
-}
-
-func (d *Doc) removedError(err error) error {
-	return fmt.Errorf("%w: %w; ask a manager for a new invitation, or copy what is readable: p2pnode doc fork --private %s NEW", err, ErrRemoved, d.id)
-}
-
-// explain tells a keeper, a member without a key, a removed device and a stranger apart.
-func (d *privateDoc) explain(ctx context.Context, err error) error {
-	if errors.Is(err, ErrRemoved) {
-		return err
-	}
-	me := d.replica.author
-	explained, unread := query(ctx, d.Doc, func(s *state) error {
-		m, member := roster.Of(s.core).Find(me)
-		switch {
-		case m.Keeper:
-			return fmt.Errorf("%w: this device is a keeper, which stores the document but has no key", err)
-		case member && errors.Is(err, crdt.ErrLocked):
-			return fmt.Errorf("%w: %d commits cannot be read yet; sync with a member who can write, and try again", err, s.core.Locked())
-		case member:
-			return err
-		case roster.Everyone(s.core).Has(me):
-			return d.removedError(err)
-		}
-		return fmt.Errorf("%w: this device is not a member; send a manager its contact card: p2pnode card", err)
-	})
-	if unread != nil {
-		return err
-	}
-	return explained
-}
-
-// salvageTime is how long a removal fetches its target's attachments, since the target is never asked for them
-// afterwards. The target can still read meanwhile, and must not be able to prolong that.
-const salvageTime = 30 * time.Second
-
-// salvage fetches the attachments that a removal would orphan; for an index, those of all its documents too.
-func (d *Doc) salvage(ctx context.Context, leaving roster.List, cut ...commit.ID) {
-	r := d.replica
-	members, _ := query(ctx, d, func(s *state) roster.List { return roster.Of(s.core) }) // the removal reports any error
-	if !r.Online() || len(members.Connected(r.o.Host)) == 0 {
-		return
-	}
-
-	staying := members.Filter(func(m crdt.Device) bool { return !leaving.Has(m.Card.Device) })
-	if d.fetchOrphans(ctx, staying, cut...) {
-		d.syncBriefly(ctx) // for the edits that were made meanwhile
-	}
-	if w := d.indexed(); w != nil {
-		_ = each(ctx, w.space.all(), tendsMax, func(doc *privateDoc) error { doc.fetchOrphans(ctx, staying); return nil }) // Missing lists the rest
-	}
-}
-
-// fetchOrphans fetches the attachments that orphans returns, and reports whether there are any.
-func (d *Doc) fetchOrphans(ctx context.Context, staying roster.List, cut ...commit.ID) bool {
-	r := d.replica
-	orphans := d.orphans(ctx, staying, cut...)
-	var fetches errgroup.Group
-	fetches.SetLimit(keeper.FetchesMax)
-	for _, b := range orphans {
-		fetches.Go(func() error {
-			ctx, cancel := context.WithCancel(ctx)
-			defer cancel()
-			noRoot := time.AfterFunc(syncFirstTime, cancel)
-			defer noRoot.Stop()
-			return r.o.Keep.Attachments.Fetch(ctx, b.Root, func(int64) error { noRoot.Stop(); return nil })
-		})
-	}
-	if err := fetches.Wait(); err != nil {
-		r.log.Debug("fetch attachments before a removal", "doc", d.id, "err", err)
-	}
-	return len(orphans) > 0
-}
-
-// orphans returns the attachments in the content that this node lacks and that none of these members is known to have
-// added, the smallest first. A cut names an earlier version of the content.
-func (d *Doc) orphans(ctx context.Context, members roster.List, cut ...commit.ID) []commit.Blob {
-	store := d.replica.o.Keep.Attachments
-	roots, err := d.Attachments(ctx)
-	listsNone := err == nil && len(roots) == 0
-	if store == nil || listsNone {
-		return nil
-	}
-
-	// Start with the attachments in the content that are not stored here.
-	blobs := make(map[cid.Cid]commit.Blob)
-	content, _ := d.View(ctx) // the removal reports any error
-	if len(cut) > 0 {
-		if past, err := d.At(ctx, cut...); err == nil {
-			content = past.View()
-		}
-	}
-	collectBlobs(blobs, content)
-	maps.DeleteFunc(blobs, func(root cid.Cid, _ commit.Blob) bool { return store.Holds(ctx, root) })
-
-	// The first commit that lists a root has added it. If its author is one of the members, the attachment is no
-	// orphan.
-	unseen := maps.Clone(blobs) // a later commit that lists a root has only copied the value
-	for c, err := range d.Log(ctx) {
-		if err != nil || len(unseen) == 0 {
-			break
-		}
-		control, err := commit.ParseControl(c)
-		if err != nil {
-			break
-		}
-		for _, listed := range control.Blobs {
-			root, _ := commit.BlobRoot(listed)
-			if _, first := unseen[root]; first && members.Has(c.Author) {
-				delete(blobs, root)
-			}
-			delete(unseen, root)
-		}
-	}
-
-	return slices.SortedFunc(maps.Values(blobs), func(a, b commit.Blob) int { return cmp.Or(cmp.Compare(a.Size, b.Size), cmp.Compare(a.Name, b.Name)) })
-}
-
-func collectBlobs(blobs map[cid.Cid]commit.Blob, v any) {
-	switch v := v.(type) {
-	case commit.Blob:
-		blobs[v.Root] = v
-	case []any:
-		for _, child := range v {
-			collectBlobs(blobs, child)
-		}
-	case map[string]any:
-		for _, child := range v {
-			collectBlobs(blobs, child)
-		}
-	}
-}
-
 // Removed reports whether a member has proven that this device was removed from a private document, and by which
 // device. The document then shows its last state before the removal, and later edits reach no member. A new invitation
 // ends that.
 func (d *Doc) Removed() (by commit.Author, ok bool) {
-	if d.alive() != nil {
-		return by, false
-	}
-	return d.version.removedBy()
+	return d.stored.Removed()
+}
+
+func removalOf(e membership.Effect) Removal {
+	return Removal{Commit: e.Commit, Removed: e.Removed, Invited: e.Invited}
 }

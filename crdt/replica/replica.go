@@ -9,26 +9,17 @@
 // change. [Doc.WaitDelivered] waits until another member has the edits. [Doc.WaitKept] waits for a keeper from
 // [Doc.AddKeeper]: an always-on peer that stores and forwards the document without its keys.
 //
-// # The path of an edit
+// # The layers
 //
-// Read update.go first, and then write.go, through which every write passes.
+// This package has the exported API, the list of a device's documents, and joining by tickets. All else lies in packages
+// below internal, which ARCHITECTURE.md draws. Read package stored first: it has a document's locks and writes.
 //
 //  1. [Doc.Update] applies the edit in memory and seals it into a commit. Commits that arrive while the disk is busy
 //     are written together.
-//  2. One batch writes the commits, their log entries and the signed heads. Only then does Update return, and do peers
-//     learn of the commits.
+//  2. One batch writes the commits, their log entries and the signed heads. Only then does Update return, and do the
+//     other layers hear of the commits (private.go, public.go).
 //  3. The document's syncer announces the new heads, with small commits inline.
-//  4. A peer that lacks commits pulls them over a stream as one compressed bundle (pull.go, serve.go). Set
-//     reconciliation comes first if the request says too little about the peer's history (reconcile.go). If the
-//     commits were compacted, the bundle starts with the base that replaces them (candidate.go).
-//
-// A document has two locks (lock.go). The turn is held across a write or a load, and gives the log one writer. mu
-// guards the state in memory and is released during a write, so that reads and further edits go on.
-//
-// Snapshots shorten loading, and a damaged one is ignored (snapshot.go). [Doc.Compact] replaces the log before a
-// horizon, a commit that all writers have seen, by a base, the state at that commit (compact.go). A replica that has
-// missed a horizon takes a peer's base, and first saves any work of its own that this would drop (rescue.go). A panic
-// in a document's code fails that document alone (damage.go).
+//  4. A peer that lacks commits pulls them (package carrier).
 //
 // # The two versions
 //
@@ -48,14 +39,14 @@
 // keeps a ticket whose issuer is offline.
 //
 // Package meshsync serves private documents, which have no topic. An idle one has no goroutine, and its state leaves
-// memory (idle.go). One stream per peer carries the heads of all common documents, and no commit is named to a peer
-// before its membership is checked (admit.go).
+// memory. One stream per peer carries the heads of all common documents, and no commit is named to a peer
+// before its membership is checked (package membersync).
 //
 // Package keeper implements keepers. Package linked keeps a person's documents on all their devices, through a hidden
 // private document that lists them. Both use documents much as a program does, through handle.go.
 //
-// A [Workspace] gives many documents the members of one. Package workspace makes its decisions. workspace_doc.go applies
-// them to a document's edits and sync, workspace_settle.go to its members, and workspace_run.go in the background.
+// A [Workspace] gives many documents the members of one. Package workspace makes its decisions, and package spaces carries
+// them out.
 //
 // Invariant: a commit is on disk before any peer learns of it, so a crash never makes this node fork its own history.
 package replica
@@ -78,16 +69,16 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/dropped"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/departure"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // Limits.
@@ -98,7 +89,7 @@ const (
 	// PrivateDocsMax is the maximum number of private documents. An idle one takes about 3 kB of memory.
 	PrivateDocsMax = 50_000
 	// NameSizeMax is the maximum length of a document's name in bytes.
-	NameSizeMax = 255
+	NameSizeMax = stored.NameSizeMax
 	// memoryDefault is the default of Options.MemorySizeMax, in bytes.
 	memoryDefault = 256 << 20
 )
@@ -126,44 +117,27 @@ var ErrDamaged = store.ErrDamaged
 type Replica struct {
 	o            Options
 	calls        *lifetime.Lifetime // covers Run, Join, Import and Export, which Close interrupts
-	disk         *lifetime.Lifetime // covers each access to o.Store, which Close ends
+	set          *stored.Set
+	station      station.Station
 	closing      sync.Once
 	author       commit.Author
 	store        *store.Store
-	dropped      dropped.Records
 	log          *slog.Logger
-	clock        atomic.Uint64 // counts uses of documents, to find the least recently used
-	size         atomic.Int64  // estimated bytes of all documents in memory
-	counts       syncer.Counts
 	links        *linked.Device
-	spaces       spaces
-	catchUps     catchup.Progress
-	pulls        chan struct{} // a semaphore for outgoing pulls
-	serves       chan struct{}
-	surveys      chan struct{}
-	evicting     atomic.Bool
-	runs         atomic.Bool
-	docsLock     lock.Mutex // held while the list of documents is written to disk
+	spaces       *spaces.Set
+	departures   departure.Preparer
 	mesh         *meshsync.Mesh
-	changes      changeSignal
-	resident     resident
 	addresses    *addrbook.Book
 	keeperServer *keeper.Server
 	keeperClient *keeper.Client
-	online       netswitch.Switch
 	onOnline     atomic.Pointer[func()]
 
-	mu             sync.Mutex // guards the following
-	docs           map[commit.ID]*Doc
-	public         publicShelf
-	private        privateShelf
-	names          map[string]*Doc
-	purging        map[commit.ID]struct{} // forgotten documents whose data is still being deleted
-	served         map[peer.ID]int        // the number of requests being answered, by peer
-	closed         chan struct{}
-	tasks          sync.WaitGroup              // goroutines that must end before the store is closed
-	start          func(func(context.Context)) // starts a goroutine that ends with Run; nil unless Run is active
-	startLingering func(func(context.Context)) // the same for one that may outlast the final announcements
+	mu      sync.Mutex // guards the following
+	docs    map[commit.ID]*Doc
+	public  publicShelf
+	private privateShelf
+	names   map[string]*Doc
+	purging map[commit.ID]struct{} // forgotten documents whose data is still being deleted
 }
 
 // Open opens the documents in o.Store. Close the replica before the store.
@@ -173,37 +147,34 @@ func Open(ctx context.Context, o Options) (*Replica, error) {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}
 
-	// Every access to the store passes a gate, so that none happens after Close.
-	disk := new(lifetime.Lifetime)
+	set := stored.NewSet(stored.Options{
+		Datastore: o.Store, Key: o.Key, Window: o.Window, MemorySizeMax: o.MemorySizeMax, Log: o.Logger, OnFault: o.OnFault,
+		Damaged: func(d *stored.Damage) error { return (*DamagedError)(d) },
+	})
 	r := &Replica{
-		calls:    new(lifetime.Lifetime),
-		disk:     disk,
-		o:        o,
-		author:   commit.AuthorOf(o.Key),
-		store:    store.New(store.Gate(o.Store, disk), o.Logger),
-		dropped:  dropped.Records{Store: store.Gate(o.Store, disk)},
-		log:      o.Logger,
-		pulls:    make(chan struct{}, syncer.PullsMax),
-		serves:   make(chan struct{}, servesMax),
-		surveys:  make(chan struct{}, surveysMax),
-		docsLock: lock.New(),
-		docs:     make(map[commit.ID]*Doc),
-		names:    make(map[string]*Doc),
-		purging:  make(map[commit.ID]struct{}),
-		served:   make(map[peer.ID]int),
-		closed:   make(chan struct{}),
+		o:       o,
+		set:     set,
+		calls:   set.Calls,
+		author:  set.Author,
+		store:   set.Store,
+		log:     o.Logger,
+		docs:    make(map[commit.ID]*Doc),
+		names:   make(map[string]*Doc),
+		purging: make(map[commit.ID]struct{}),
 	}
 	r.public = publicShelf{replica: r, byTopic: make(map[[32]byte]*publicDoc)}
 	r.private = privateShelf{replica: r, byTopic: make(map[[32]byte]*privateDoc)}
-	r.spaces.init()
-	if o.Host != nil {
-		r.o.Host = r.online.Wrap(o.Host)
-	}
+
+	r.station.Init(station.Options{
+		Host: o.Host, OnFault: o.OnFault,
+		StatusError: func(p peer.ID, status wire.Status) error { return &StatusError{p, status} },
+	})
+	r.o.Host = r.station.Host
 
 	if err := r.openDocs(ctx); err != nil {
 		return nil, fmt.Errorf("open documents: %w", err)
 	}
-	if err := errors.Join(r.resumePurges(ctx), r.resumeCuts(ctx), r.openSpaces(ctx)); err != nil {
+	if err := errors.Join(r.resumePurges(ctx), r.resumeCuts(ctx), r.spaces.LoadIndexes(ctx)); err != nil {
 		return nil, fmt.Errorf("open documents: %w", errors.Join(err, r.Close())) // sweeps may have begun
 	}
 	return r, nil
@@ -219,6 +190,10 @@ func (r *Replica) openDocs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	arriving, err := r.store.Arriving(ctx)
+	if err != nil {
+		return err
+	}
 	r.links, err = linked.Open(ctx, linked.Options{
 		Key: r.o.Key, Host: r.o.Host, Store: r.store, Docs: view[linked.Doc]{r}, Logger: r.log, NameSizeMax: NameSizeMax,
 	})
@@ -230,8 +205,13 @@ func (r *Replica) openDocs(ctx context.Context) error {
 		return err
 	}
 	r.mesh = meshsync.New(r.private.meshOptions())
+	r.spaces = spaces.NewSet(r.set, &r.station, r.mesh, library{r})
+	r.departures = departure.Preparer{Set: r.set, Spaces: r.spaces, Attachments: r.o.Keep.Attachments}
 	for id, name := range names {
-		r.add(id, name, r.shelf(private[id]))
+		d := r.add(id, name, r.shelf(private[id]))
+		if arriving[id] && private[id] {
+			d.place.NoteArriving()
+		}
 	}
 	if len(r.private.byTopic) > 0 {
 		if err := r.mesh.LoadCatalog(ctx); err != nil {
@@ -260,43 +240,20 @@ func (r *Replica) Close() error {
 		return fmt.Errorf("close documents: %w", lifetime.ErrZero)
 	}
 	for _, d := range r.allDocs() {
-		if d.editor.Inside() {
+		if d.stored.InUpdate() {
 			return fmt.Errorf("close documents: %w", ErrInUpdate)
 		}
 	}
-	r.closing.Do(r.close)
+	r.closing.Do(func() { r.set.Close(r.mesh.SaveCatalog) })
 	return nil
 }
 
-func (r *Replica) close() {
-	r.calls.Close(ErrClosed) // first, because Run announces its last edits and Join removes its empty document
-	r.mu.Lock()
-	close(r.closed)
-	r.mu.Unlock()
-	r.changes.notify()
-	r.tasks.Wait()
-	// A snapshot only saves time, so Close does not wait long for an Update function that blocks.
-	ctx, cancel := context.WithTimeout(context.Background(), gracePeriod)
-	defer cancel()
-	for _, d := range r.resident.list() {
-		if d.turn.Take(ctx) == nil {
-			d.snapshotBeforeEviction(ctx)
-			d.turn.Unlock()
-		}
+// alive returns ErrClosed once the replica is closed. It also stops the use of a nil or zero Replica.
+func (r *Replica) alive() error {
+	if r == nil {
+		return lifetime.ErrZero
 	}
-	r.mesh.SaveCatalog(context.Background())
-	r.disk.Close(ErrClosed)
-}
-
-// spawn runs f in a goroutine that Close waits for. Once Close was called it does nothing, and reports false.
-func (r *Replica) spawn(f func()) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if notify.Closed(r.closed) {
-		return false
-	}
-	r.tasks.Go(f)
-	return true
+	return r.set.Alive()
 }
 
 // Author returns the author of this replica's edits.
@@ -304,15 +261,7 @@ func (r *Replica) Author() commit.Author { return r.author }
 
 // ParseID parses the ID of a document or commit, which is a CID.
 func ParseID(text string) (commit.ID, error) {
-	c, err := cid.Decode(text)
-	if err != nil {
-		return commit.ID{}, fmt.Errorf("read document ID %q: %w", HideTickets(text), err)
-	}
-	id, ok := commit.IDOf(c)
-	if !ok {
-		return commit.ID{}, fmt.Errorf("read document ID %q: the CID is not a commit's: %w", HideTickets(text), ErrUnknown)
-	}
-	return id, nil
+	return stored.ParseID(text)
 }
 
 // Open returns a document by name or ID. An unknown ID is added to the replica and sought among
@@ -322,7 +271,7 @@ func ParseID(text string) (commit.ID, error) {
 // "WORKSPACE/NAME", and an ID that a workspace lists, go to [Workspace.Open].
 func (r *Replica) Open(ctx context.Context, nameOrID string) (*Doc, error) {
 	if w, name := r.workspaceFor(ctx, nameOrID); w != nil {
-		return w.Open(ctx, name)
+		return r.exportDoc(w.Open(ctx, name))
 	}
 	d, id, err := r.find(nameOrID)
 	if err != nil {
@@ -333,7 +282,7 @@ func (r *Replica) Open(ctx context.Context, nameOrID string) (*Doc, error) {
 			return nil, err
 		}
 	}
-	return d, d.awaitFirstCommit(ctx)
+	return d, d.stored.AwaitFirstCommit(ctx)
 }
 
 // find returns the document with a name or ID. For a valid but unknown ID it returns a nil document and that ID.

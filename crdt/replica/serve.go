@@ -2,29 +2,20 @@ package replica
 
 import (
 	"context"
-	"slices"
+	"errors"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
-)
-
-const (
-	// servesMax is how many requests are answered at once; others get the status Busy.
-	servesMax = 32
-	// servesPeerMax is how many of them may come from one peer. An honest peer needs no more than syncer.PullsMax.
-	servesPeerMax = 4
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // handleStream answers a request while Run is active, and otherwise resets the stream.
 func (r *Replica) handleStream(s network.Stream) {
-	if !r.lingering(func(ctx context.Context) { r.serve(ctx, s) }) {
+	if !r.station.Lingering(func(ctx context.Context) { r.serve(ctx, s) }) {
 		_ = s.Reset() // it fails only if the peer has reset the stream already
 	}
 }
@@ -42,117 +33,96 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 			return
 		}
 	}
-	select {
-	case r.serves <- struct{}{}:
-		defer func() { <-r.serves }()
-	default:
+	done, ok := r.station.TryServe()
+	if !ok {
 		st.Reply(wire.Busy)
 		return
 	}
+	defer done()
 	from := s.Conn().RemotePeer()
-	if !r.takeServeSlot(from) {
+	if !r.station.TakeServeSlot(from) {
 		st.Reply(wire.Busy)
 		return
 	}
 	if d := respond(ctx, st, from); d != nil {
-		d.recordPeer(ctx, from) // it may wait for the disk, while the peer sends its next request
+		d.carrier.RecordPeer(ctx, from) // it may wait for the disk, while the peer sends its next request
 	}
 }
 
-// takeServeSlot reports whether a peer may have one more request in progress. If so, the caller must call
-// releaseServeSlot afterwards.
-func (r *Replica) takeServeSlot(p peer.ID) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.served[p] == servesPeerMax {
-		return false
-	}
-	r.served[p]++
-	return true
-}
-
-func (r *Replica) releaseServeSlot(p peer.ID) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.served[p]--
-	if r.served[p] == 0 {
-		delete(r.served, p)
-	}
-}
-
-// pullPlan is the answer to a pull, taken from one consistent state.
-type pullPlan struct {
-	tip       store.Tip
-	count     uint64      // commits after the horizon
-	missing   []commit.ID // the commits that the peer lacks
-	peerAhead bool        // the peer has named unknown commits
-	base      *crdt.Base  // to send first, or nil
-}
-
-// plan chooses the commits to send to a peer that has named these landmarks.
-func (d *Doc) plan(ctx context.Context, have []commit.ID) (p pullPlan, err error) {
-	look := func(s *state) (err error) {
-		p = pullPlan{tip: s.tip, count: uint64(s.core.Recent()), missing: s.core.Since(store.IDs(s.tip.Heads), have)}
-		p.peerAhead = slices.ContainsFunc(have, func(id commit.ID) bool { return !s.core.Has(id) })
-		if s.core.Compacted() && !slices.ContainsFunc(have, s.core.Has) {
-			p.base = new(crdt.Base)
-			*p.base, err = s.core.Origin()
+// respond reads and answers a request of wire.PrivateProtocol, and frees the peer's slot.
+// It returns the document if the peer is a member.
+func (x *privateShelf) respond(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
+	r := x.replica
+	defer r.station.ReleaseServeSlot(from)
+	data, err := st.Rest(wire.PrivateRequestSizeMax)
+	var d *Doc
+	switch {
+	case err != nil || len(data) == 0:
+		st.Abort()
+		return nil
+	case wire.Kind(data[0]) == wire.Compare:
+		err = r.mesh.AnswerCompare(st, from, data)
+	case wire.Kind(data[0]) == wire.Locate:
+		err = r.mesh.AnswerLocate(st, from, data)
+	default:
+		var req wire.Request
+		if req, err = wire.DecodePrivateRequest(data); err == nil {
+			d = x.answer(ctx, st, from, req)
 		}
-		return err
 	}
-	if err := d.use(ctx, look); err != nil || p.base == nil {
-		return p, err
+	if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
+		r.o.OnFault(from, fault.DocMalformed)
 	}
-	// While Compact writes, the base is in memory before the commits that prove it are on disk.
-	if err := d.takeTurn(ctx); err != nil {
-		return p, err
+	if err != nil {
+		st.Abort()
 	}
-	defer d.turn.Unlock()
-	err = d.useInTurn(ctx, look)
-	return p, err
+	return d
 }
 
-// send answers a pull with the stored commits that the peer lacks. If the request names unknown
-// commits, it also schedules a pull from that peer.
-func (d *Doc) send(ctx context.Context, st *stream.Stream, to peer.ID, req wire.Request) error {
+// answer answers a request about one document. Until the client is admitted, every failure looks as if the
+// document were not here.
+func (x *privateShelf) answer(ctx context.Context, st *stream.Stream, from peer.ID, req wire.Request) (member *Doc) {
+	r := x.replica
+	d := x.find(req.Topic)
+	if d == nil || !proven.Verify(d.id, from, r.o.Host.ID(), req.Proof) {
+		st.Reply(wire.Unknown)
+		return nil
+	}
+
 	ctx, cancel := context.WithDeadline(ctx, st.End)
 	defer cancel()
-	x, err := d.plan(ctx, req.Have)
-	if err != nil {
-		return err
-	}
-	if st.Admitted != nil && !st.Admitted() { // the plan may hold commits that follow the peer's removal
-		st.Reply(wire.Busy)
-		return nil
-	}
+	defer st.ReplyBusyIfLate()()
 
-	if x.peerAhead && x.base == nil { // with a base, the unknown commits precede the horizon
-		d.syncer.PullSoon(to)
-	}
-	// If the peer may have many of the commits that seem missing, it is told to reconcile first.
-	if x.base == nil && needsSurvey(req.Commits, x.count-min(x.count, uint64(len(x.missing))), len(x.missing)) {
-		st.Reply(wire.Unclear)
-		return nil
-	}
-
-	if _, err := st.Write([]byte{byte(wire.OK)}); err != nil {
-		return err
-	}
-	p := packer.Packer{Store: d.replica.store, Doc: d.id, Key: d.replica.o.Key, Live: d.liveHeads, Bundle: wire.NewBundleWriter(st)}
-	if x.base != nil {
-		if err := p.Bundle.Base(*x.base); err != nil {
-			return err
+	// A peer that redeems a ticket is no member yet, so redeemCard does its own checks.
+	err := d.stored.GuardPeer(ctx, from, func(ctx context.Context) error {
+		if req.Kind == wire.Redeem {
+			return d.redeemCard(ctx, st, from, req.Secret, req.Card)
 		}
-	}
-	if err := p.Pack(ctx, x.tip, x.missing); err != nil {
-		return err
-	}
-	return p.Bundle.Close()
-}
-
-// liveHeads returns those heads that are still part of the document.
-func (d *Doc) liveHeads(ctx context.Context, heads []crdt.Head) ([]crdt.Head, error) {
-	return query(ctx, d, func(s *state) []crdt.Head {
-		return slices.DeleteFunc(slices.Clone(heads), func(h crdt.Head) bool { return !s.core.Has(h.ID) })
+		if !d.members.Admit(ctx, st, from, req) {
+			return nil
+		}
+		member = d.Doc
+		r.set.Counts.Served.Add(1)
+		switch req.Kind {
+		case wire.Survey:
+			if len(req.Ranges) == 0 && d.place.IsArriving() { // it asks whether the whole document is here
+				st.Reply(wire.Unknown)
+				return nil
+			}
+			return d.carrier.AnswerSurvey(ctx, st, req.Ranges)
+		case wire.Push:
+			return d.members.AnswerPush(ctx, st, from, req.Have)
+		}
+		return d.carrier.Send(ctx, st, from, req)
 	})
+
+	switch {
+	case errors.Is(err, stream.ErrLate):
+	case err != nil && member == nil && req.Kind != wire.Redeem:
+		st.Reply(wire.Unknown)
+	case err != nil:
+		r.log.Info("serve document", "doc", d.id, "peer", from, "err", err)
+		st.Abort()
+	}
+	return member
 }

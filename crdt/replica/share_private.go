@@ -13,7 +13,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
@@ -27,11 +30,9 @@ const (
 	refusedCut
 )
 
-var errCancelled = fmt.Errorf("%w: the removal of a member has cancelled it", ErrRedeemed)
-
 // invite only changes the role of a member's device, since a new one needs its contact card.
 func (d *privateDoc) invite(ctx context.Context, device commit.Author, role commit.Role) (Ticket, error) {
-	members, err := d.Devices(ctx)
+	members, err := d.stored.Devices(ctx)
 	if err != nil {
 		return Ticket{}, err
 	}
@@ -48,13 +49,13 @@ func (d *privateDoc) share(ctx context.Context, role commit.Role) (Ticket, error
 
 // issue returns a ticket that can be redeemed for a time.
 func (d *privateDoc) issue(ctx context.Context, role commit.Role, life time.Duration) (Ticket, error) {
-	if err := checkRole(role); err != nil {
+	if err := membership.CheckRole(role); err != nil {
 		return Ticket{}, fmt.Errorf("share %s: %w", d.id, err)
 	}
 	if d.replica.o.Host == nil {
 		return Ticket{}, fmt.Errorf("share %s: %w", d.id, ErrOffline)
 	}
-	if err := d.checkRemoved(); err != nil {
+	if err := d.stored.CheckRemoved(); err != nil {
 		return Ticket{}, err
 	}
 
@@ -62,20 +63,20 @@ func (d *privateDoc) issue(ctx context.Context, role commit.Role, life time.Dura
 	o := store.Offer{Role: role, Expires: time.Now().Add(life)}
 	rand.Read(o.Secret[:]) // it never fails
 	var mine commit.Role
-	err := d.use(ctx, func(s *state) error {
-		mine, o.Revocations = s.core.Role(d.replica.author), roster.Revocations(s.core)
-		return checkOwnMembers(s.core)
+	err := d.stored.Use(ctx, func(s *stored.State) error {
+		mine, o.Revocations = s.Core.Role(d.replica.author), roster.Revocations(s.Core)
+		return membership.CheckOwnMembers(s.Core)
 	})
 	if err != nil {
 		return Ticket{}, err
 	}
 	if mine < max(role, commit.Manage) {
-		return Ticket{}, d.explainRole(ctx, fmt.Errorf("share %s: only a manager invites, and only an owner invites owners: %w", d.id, crdt.ErrRole))
+		return Ticket{}, d.stored.ExplainRole(ctx, fmt.Errorf("share %s: only a manager invites, and only an owner invites owners: %w", d.id, crdt.ErrRole))
 	}
 
 	t, err := d.privateTicket(ctx, commit.Author{}, &o.Secret)
 	if err == nil {
-		err = d.putOffer(ctx, o)
+		err = membership.PutOffer(ctx, &d.stored, o)
 	}
 	if err != nil {
 		return Ticket{}, err
@@ -91,7 +92,7 @@ func (d *Doc) privateTicket(ctx context.Context, invitee commit.Author, secret *
 	if h := r.o.Host; h != nil {
 		t.Peer.Addrs = ticket.Choose(h.Addrs(), ticket.Preference{Default: ticket.DefaultIPs(), Local: ticket.LocalIPs()})
 	}
-	if t.Heads, err = query(ctx, d, func(s *state) []commit.ID { return s.core.LatestAmendments() }); err != nil {
+	if t.Heads, err = stored.Query(ctx, &d.stored, func(s *stored.State) []commit.ID { return s.Core.LatestAmendments() }); err != nil {
 		return Ticket{}, err
 	}
 	if t.Others, err = d.suppliers(ctx, invitee); err != nil {
@@ -108,7 +109,7 @@ func (d *Doc) suppliers(ctx context.Context, invitee commit.Author) ([]peer.Addr
 	if err != nil {
 		return nil, err
 	}
-	members, err := d.Devices(ctx)
+	members, err := d.stored.Devices(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -141,9 +142,9 @@ func (d *privateDoc) redeemCard(ctx context.Context, st *stream.Stream, from pee
 	switch author, _ := roster.Device(from); {
 	case card == nil || card.Verify() != nil:
 	case author == card.Device:
-		err = d.claimCard(ctx, *card, secret)
+		err = membership.ClaimCard(ctx, &d.stored, *card, secret)
 	case secret == [32]byte{} && d.mesh.IsMember(from):
-		err = d.unite(ctx, author, *card)
+		err = membership.Unite(ctx, &d.stored, author, *card)
 	}
 
 	// Turn the outcome into an answer. Only an unexpected error gets none.
@@ -153,7 +154,7 @@ func (d *privateDoc) redeemCard(ctx context.Context, st *stream.Stream, from pee
 		answer = []byte{byte(wire.OK)}
 	case errors.Is(err, store.ErrNoOffer), errors.Is(err, ErrUnknown): // a stranger cannot tell whether the document is here
 		answer = []byte{byte(wire.Unknown)}
-	case errors.Is(err, errCancelled):
+	case errors.Is(err, membership.ErrCancelled):
 		answer[1] = refusedCancelled
 	case errors.Is(err, ErrCut):
 		answer[1] = refusedCut
@@ -168,45 +169,15 @@ func (d *privateDoc) redeemCard(ctx context.Context, st *stream.Stream, from pee
 	return err
 }
 
-// claimCard grants a card's device the role of a ticket, which is marked as used in the same write.
-func (d *privateDoc) claimCard(ctx context.Context, card commit.Card, secret [32]byte) error {
-	return d.claimOffer(ctx, card.Device, secret, func(o *store.Offer, used bool) error {
-		_, err := d.changeMembersInTurn(ctx, func(m *amending) error {
-			members := roster.Of(m.core)
-			old, known := members.Filter(roster.IsPersonal).Find(card.Device)
-			switch {
-			case old.Role >= o.Role:
-				return errHasRole
-			case used:
-				return ErrRedeemed
-			case roster.Revocations(m.core) != o.Revocations:
-				return errCancelled
-			case known:
-				card = old.Card // it stays with its person
-			default:
-				if err := checkPerson(members, card); err != nil {
-					return err
-				}
-			}
-			err := m.grant(commit.Grant{Card: card, Role: o.Role})
-			if err == nil {
-				m.offer = o
-			}
-			return err
-		})
-		return err
-	})
-}
-
 // Vouch asks a connected manager to make the grants that unite a reader's devices. The request redeems the zero secret
 // with the other device's card, which earlier releases refuse.
 func (h handle) Vouch(ctx context.Context, members roster.List, grants []commit.Grant) bool {
-	ctx, cancel := context.WithTimeout(ctx, syncFirstTime)
+	ctx, cancel := context.WithTimeout(ctx, membersync.BriefTime)
 	defer cancel()
 	managers := members.Filter(func(m crdt.Device) bool { return m.Role >= commit.Manage })
 	for _, g := range grants {
 		granted := func(p peer.ID) bool {
-			st, err := h.requestOK(ctx, nil, p, wire.Request{Kind: wire.Redeem, Card: &g.Card})
+			st, err := h.carrier.RequestOK(ctx, nil, p, wire.Request{Kind: wire.Redeem, Card: &g.Card})
 			if err == nil {
 				st.Release()
 			}
@@ -217,20 +188,4 @@ func (h handle) Vouch(ctx context.Context, members roster.List, grants []commit.
 		}
 	}
 	return true
-}
-
-// unite gives a reader the person on its card, for which a device of that person has vouched. It changes no role. A
-// device gets each person only once; otherwise two readers could use up the document's limit on amendments.
-func (d *privateDoc) unite(ctx context.Context, voucher commit.Author, card commit.Card) error {
-	_, err := d.changeMembers(ctx, func(m *amending) error {
-		members := roster.Of(m.core).Filter(roster.IsPersonal)
-		switch old, _ := members.Find(card.Device); {
-		case old.Role != commit.Read || !members.Of(card.Person).Has(voucher):
-			return crdt.ErrRole
-		case roster.Everyone(m.core).Of(card.Person).Has(card.Device):
-			return nil
-		}
-		return m.amend(crdt.Amendment{Grants: []commit.Grant{{Card: card, Role: commit.Read}}})
-	})
-	return err
 }

@@ -2,22 +2,17 @@ package replica
 
 import (
 	"context"
-	"crypto/ed25519"
-	"errors"
 	"io"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/crdt/wire"
 )
 
-// The two versions of documents share the log, edits, snapshots and the transfer of commits. This file declares all in
-// which they differ. publicDoc implements it for version 1, in public.go and the files *_public.go, and privateDoc for
+// The two versions of documents share the log, edits, snapshots and the transfer of commits. This file declares the calls
+// in which they differ, beside stored.Hooks and carrier.Route.
+// publicDoc implements it for version 1, in public.go and the files *_public.go, and privateDoc for
 // version 2. Replica.shelf chooses between them, once, when a document is opened.
 //
 // A feature that only version 2 has, such as presence, is a method of privateDoc. Its exported method calls asPrivate.
@@ -45,10 +40,9 @@ func (r *Replica) shelf(private bool) shelf {
 // version is the part of a document that depends on its version. It is nil in a zero Doc.
 type version interface {
 	upkeep
-	transport
 	joining
-	membership
-	compaction
+	inviting
+	compacting
 }
 
 // upkeep follows a document's life.
@@ -57,20 +51,8 @@ type upkeep interface {
 	shelve()
 	// unshelve undoes that for a document that is being forgotten. The replica's mu is not held.
 	unshelve()
-	// noteLog hears of a state that was just loaded or written. mu is held.
-	noteLog(*state)
 	// noteChange hears that the document was created or written.
 	noteChange()
-}
-
-// transport carries commits between the document and its peers.
-type transport interface {
-	// sendRequest encodes and sends a request that has its topic and proof: see Doc.request.
-	sendRequest(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error)
-	// charge fails if a quota has no room for this many bytes from a peer. A size of 0 asks whether a pull is worthwhile.
-	charge(from peer.ID, size uint64) error
-	// noteReceived hears of a stored change that has applied commits made elsewhere. The caller holds the turn.
-	noteReceived(ctx context.Context, from peer.ID, c *change)
 }
 
 // joining redeems this device's ticket.
@@ -85,32 +67,18 @@ type joining interface {
 	restoreTickets(ctx context.Context, from *store.Store) error
 }
 
-// membership grants roles, and knows whether this device has lost its own.
-type membership interface {
+// inviting grants roles.
+type inviting interface {
 	// invite implements Doc.Invite.
 	invite(context.Context, commit.Author, commit.Role) (Ticket, error)
 	// share implements Doc.Share.
 	share(context.Context, commit.Role) (Ticket, error)
-	// changeMembersInTurn is Doc.changeMembers for a caller that holds the turn.
-	changeMembersInTurn(ctx context.Context, f func(*amending) error) (commit.ID, error)
-	// removedBy implements Doc.Removed.
-	removedBy() (by commit.Author, ok bool)
-	// explain adds the likely cause and a remedy to a crdt.ErrRole or crdt.ErrLocked.
-	explain(ctx context.Context, err error) error
 }
 
-// compaction drops old history, and reconciles histories that start at different horizons.
-type compaction interface {
+// compacting drops old history.
+type compacting interface {
 	// compact advances the horizon and cuts the log. now skips any wait: see Doc.CompactNow.
 	compact(ctx context.Context, now bool) (Compaction, error)
-	// absorbInTurn is Doc.absorb for a candidate with the history h. The caller holds the turn.
-	absorbInTurn(ctx context.Context, from peer.ID, b *candidate, h store.History) (applied int, err error)
-	// disputes reports whether a base may come from a manager that was removed.
-	disputes(core *crdt.Doc, base *crdt.Base) bool
-	// strands reports whether one of a peer's heads needs history that was compacted here, and must be fetched again.
-	strands(core *crdt.Doc, heads []crdt.Head) bool
-	// repairLog repairs the log after an interrupted absorbInTurn. It runs before the log that ends at t is applied.
-	repairLog(ctx context.Context, t store.Tip) error
 }
 
 // asPrivate returns the document as one of version 2, if it is one.
@@ -123,12 +91,4 @@ func (d *Doc) asPrivate() (p *privateDoc, ok bool) {
 func (d *Doc) Private() bool {
 	_, ok := d.asPrivate()
 	return ok
-}
-
-// explainRole adds the likely cause and a remedy to an error for lack of a role or a key.
-func (d *Doc) explainRole(ctx context.Context, err error) error {
-	if !errors.Is(err, crdt.ErrRole) && !errors.Is(err, crdt.ErrLocked) {
-		return err
-	}
-	return d.version.explain(ctx, err)
 }

@@ -33,7 +33,7 @@ type removal struct {
 
 // TeamOf reads the membership of an index.
 func TeamOf(index *crdt.Doc) *Team {
-	r := roster.Authority(index)
+	r := roster.Authority(index).Clone()
 	t := &Team{Members: roster.Of(index), id: index.ID(), amendments: r, view: r.View(r.All()), numbers: make(map[ref]int)}
 	for _, m := range t.Members {
 		if m.Role == commit.Recovery {
@@ -45,8 +45,11 @@ func TeamOf(index *crdt.Doc) *Team {
 	for i := range r.Len() {
 		e := r.Entry(i)
 		t.numbers[refOf(e)] = i
+		if !t.view.Effective().Has(i) {
+			continue
+		}
 		for _, m := range former {
-			if t.view.Effective().Has(i) && e.Revocation.Names(m.Card) {
+			if e.Revocation.Names(m.Card) {
 				t.removals = append(t.removals, removal{i, m.Card})
 			}
 		}
@@ -168,16 +171,43 @@ func stampOf(e *authority.Entry) (prefix, version string) {
 
 // resolve returns this team's amendments in a stamp's version, and whether it lacks one by a member.
 func (t *Team) resolve(version string) (known authority.Set, lacks bool) {
-	refs, err := base64.StdEncoding.DecodeString(version)
+	var text, room [commit.AddrsSizeMax]byte // each review resolves all stamps, so this allocates nothing
+	refs, err := base64.StdEncoding.AppendDecode(room[:0], append(text[:0], version...))
 	if err != nil || len(refs)%refSize != 0 {
 		return "", false
 	}
-	for encoded := range slices.Chunk(refs, refSize) {
-		if i, ok := t.numbers[ref(encoded)]; ok {
+	for ; len(refs) > 0; refs = refs[refSize:] {
+		if i, ok := t.numbers[ref(refs)]; ok {
 			known = known.Union(t.amendments.Entry(i).Past())
-		} else if slices.ContainsFunc(t.Members, ref(encoded).isBy) {
+		} else if slices.ContainsFunc(t.Members, ref(refs).isBy) {
 			lacks = true
 		}
 	}
 	return known, lacks
+}
+
+// Handover returns the grants with which the recovery key, in an owner's hands, removes another owner from the index. Its
+// revocations must name an owner. The stamp tells this one from a recovery, after which devices count as lost.
+func (t *Team) Handover(owner commit.Author) []commit.Grant {
+	m, _ := t.Members.Find(owner)
+	return []commit.Grant{m.Grant, t.stamp(t.Recovery, stampPrefix)}
+}
+
+// IsStamped reports whether an amendment has a stamp.
+func IsStamped(author commit.Author, a *commit.Amendment) bool {
+	prefix, _ := stampOf(&authority.Entry{Author: author, Amendment: a})
+	return prefix != ""
+}
+
+// LetsWrite reports whether a device may write, or was given that right after the index had so many amendments. Either
+// makes all its earlier edits valid.
+func (t *Team) LetsWrite(device commit.Author, amendments int) bool {
+	gives := func(g commit.Grant) bool { return g.Card.Device == device && g.Role >= commit.Write }
+	for i := amendments + 1; i < t.amendments.Len(); i++ {
+		e := t.amendments.Entry(i)
+		if t.view.Power(i) >= commit.Manage && e.Past().Has(amendments) && slices.ContainsFunc(e.Grants, gives) {
+			return true
+		}
+	}
+	return t.Role(device) >= commit.Write
 }

@@ -1,8 +1,8 @@
 // Package workspace decides how the documents of a workspace follow the membership of its index, which is a private
 // document too. docs/protocols/workspaces.md states the rules, and why a removal holds by them.
 //
-// Every decision is a function of two documents in memory. The package has no clock, lock, disk or network, and needs
-// no record of progress, so a crash loses nothing. Package replica drives it.
+// Every decision is a function of two documents in memory. The package has no clock, disk or network, and needs
+// no record of progress, so a crash loses nothing. Package spaces drives it.
 //
 // Read team.go first, for the membership of an index, and then review.go, which compares a document with it. This file
 // ties documents to their index, and listing.go has the index's content.
@@ -53,7 +53,7 @@ func Of(core *crdt.Doc) (Kind, Key) {
 	if core.AmendmentCount() == 0 {
 		return Unrelated, Key{}
 	}
-	return OfFirst(core.ID(), core.Amendments()[0])
+	return OfFirst(core.ID(), roster.Authority(core).Entry(0).Block)
 }
 
 // OfFirst is Of for a document's first commit.
