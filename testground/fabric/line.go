@@ -11,3 +11,17 @@ type Bottleneck = lastmile.Bottleneck
 
 // DelayMax bounds a link's delays, so that their sums cannot overflow.
 const DelayMax = lastmile.DelayMax
+
+// Cut is the kind of partition between two groups of peers.
+type Cut = lastmile.Cut
+
+// Cuts holds the cut from each group to each other.
+type Cuts = lastmile.Cuts
+
+// The cuts.
+const (
+	Open   = lastmile.Open
+	Hold   = lastmile.Hold
+	Drop   = lastmile.Drop
+	OneWay = lastmile.OneWay
+)

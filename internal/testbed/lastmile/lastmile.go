@@ -1,6 +1,6 @@
 // Package lastmile models a peer's access to a network: the rates, queues, policers and losses of its own line, and of
 // a bottleneck that it shares with other peers. The simulator's networks and the namespaces all take their link
-// parameters from it.
+// parameters and their kinds of partitions from it.
 //
 // It has no clocks, goroutines or packet data. A network asks it when a packet leaves a [Gate], if at all.
 //

@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 func ExampleOpen() {
@@ -17,7 +17,7 @@ func ExampleOpen() {
 	}
 	defer lab.Close()
 	a, b := lab.Hosts()[0], lab.Hosts()[1]
-	a.SetLine(fabric.Line{Up: 20_000_000, Down: 100_000_000, Loss: 0.01})
+	a.SetLine(lastmile.Line{Up: 20_000_000, Down: 100_000_000, Loss: 0.01})
 	var l net.Listener
 	err = b.Do(func() (err error) { l, err = net.Listen("tcp", b.Addr().String()+":80"); return err })
 	fmt.Println(l, err)

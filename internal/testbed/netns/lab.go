@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/link"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 // Lab is a network of hosts. Its methods are safe for concurrent use.
@@ -101,7 +101,7 @@ func (l *Lab) hurry() error {
 func (l *Lab) Hosts() []*Host { return l.hosts }
 
 // SetCut separates the groups a and b, or joins them again; see link.Net.
-func (l *Lab) SetCut(a, b int, c fabric.Cut) { l.with(func(n *link.Net) { n.SetCut(a, b, c) }) }
+func (l *Lab) SetCut(a, b int, c lastmile.Cut) { l.with(func(n *link.Net) { n.SetCut(a, b, c) }) }
 
 // Lateness tells whether the machine keeps up with the model.
 func (l *Lab) Lateness() Lateness {

@@ -14,9 +14,9 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 const (
@@ -147,7 +147,7 @@ func TestRate(t *testing.T) {
 		return
 	}
 	const bits, size = 10_000_000, 1 << 20
-	lab.Hosts()[0].SetLine(fabric.Line{Up: bits})
+	lab.Hosts()[0].SetLine(lastmile.Line{Up: bits})
 	near, far := dialTCP(t, lab.Hosts()[0], lab.Hosts()[1])
 	began := time.Now()
 	sent := make(chan error, 1)
@@ -173,7 +173,7 @@ func TestLoss(t *testing.T) {
 		return
 	}
 	const packets, loss = 300, 0.3
-	lab.Hosts()[0].SetLine(fabric.Line{Loss: loss})
+	lab.Hosts()[0].SetLine(lastmile.Line{Loss: loss})
 	a, b := listenUDP(t, lab.Hosts()[0]), listenUDP(t, lab.Hosts()[1])
 	for range packets {
 		if _, err := a.WriteTo([]byte("x"), udpAddr(lab.Hosts()[1])); err != nil {
@@ -203,7 +203,7 @@ func TestCuts(t *testing.T) {
 	}
 	lab.Hosts()[1].SetGroup(1)
 	near, far := dialTCP(t, lab.Hosts()[0], lab.Hosts()[1])
-	lab.SetCut(0, 1, fabric.Hold)
+	lab.SetCut(0, 1, lastmile.Hold)
 	if _, err := near.Write([]byte("held")); err != nil {
 		t.Fatal(err)
 	}
@@ -212,12 +212,12 @@ func TestCuts(t *testing.T) {
 	if _, err := io.ReadFull(far, buf); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("read %q across a cut: %v", buf, err)
 	}
-	lab.SetCut(0, 1, fabric.Open)
+	lab.SetCut(0, 1, lastmile.Open)
 	far.SetReadDeadline(time.Now().Add(patience))
 	if _, err := io.ReadFull(far, buf); err != nil || string(buf) != "held" {
 		t.Errorf("after the cut came %q: %v", buf, err)
 	}
-	lab.SetCut(0, 1, fabric.Drop)
+	lab.SetCut(0, 1, lastmile.Drop)
 	if _, err := near.Write([]byte("lost")); err != nil {
 		t.Fatal(err)
 	}

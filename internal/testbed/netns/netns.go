@@ -17,10 +17,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/link"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 // HostsMax is how many hosts a lab may have: each needs a thread and at least one program.
@@ -138,7 +138,7 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (c net.
 }
 
 // SetLine changes the host's line from now on.
-func (h *Host) SetLine(l fabric.Line) { h.lab.with(func(n *link.Net) { n.SetLine(h.number, l) }) }
+func (h *Host) SetLine(l lastmile.Line) { h.lab.with(func(n *link.Net) { n.SetLine(h.number, l) }) }
 
 // SetGroup puts the host into a group; all begin in group 0.
 func (h *Host) SetGroup(group int) { h.lab.with(func(n *link.Net) { n.SetGroup(h.number, group) }) }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/link"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 func ExampleNet() {
@@ -13,7 +13,7 @@ func ExampleNet() {
 	for i := range 2 {
 		n.Add(addr(i))
 	}
-	n.SetLine(0, fabric.Line{Up: 8_000_000}) // a byte a microsecond
+	n.SetLine(0, lastmile.Line{Up: 8_000_000}) // a byte a microsecond
 	now := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	n.Send(now, 0, packet(0, 1, 1000, udp))
 	for {

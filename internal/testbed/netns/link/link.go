@@ -17,7 +17,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 // flightMax bounds the packets in flight in the whole network, since a line without a rate has no queue limit.
@@ -52,7 +51,7 @@ type Net struct {
 	rng    *rand.Rand
 	hosts  []*host
 	byAddr map[netip.Addr]int
-	cuts   fabric.Cuts
+	cuts   lastmile.Cuts
 	shared lastmile.Bottlenecks
 	order  map[[2]int]time.Time // of the last arrival, by pair
 	events queue
@@ -61,7 +60,7 @@ type Net struct {
 
 type host struct {
 	addr    netip.Addr
-	line    fabric.Line
+	line    lastmile.Line
 	group   int
 	silent  bool
 	gates   lastmile.Gates
@@ -74,7 +73,7 @@ type host struct {
 func New(o Options) *Net {
 	return &Net{
 		o: o, rng: rand.New(rand.NewPCG(o.Seed, 2)),
-		byAddr: make(map[netip.Addr]int), cuts: make(fabric.Cuts), order: make(map[[2]int]time.Time),
+		byAddr: make(map[netip.Addr]int), cuts: make(lastmile.Cuts), order: make(map[[2]int]time.Time),
 	}
 }
 
@@ -86,7 +85,7 @@ func (n *Net) Add(addr netip.Addr) int {
 }
 
 // SetLine changes a host's line from now on.
-func (n *Net) SetLine(host int, l fabric.Line) {
+func (n *Net) SetLine(host int, l lastmile.Line) {
 	h := n.hosts[host]
 	h.line = l
 	h.gates.Set(l)
@@ -139,12 +138,12 @@ func (n *Net) SetSilent(host int, silent bool) { n.hosts[host].silent = silent }
 
 // SetCut separates the groups a and b, or joins them again. Hold drops the packets between them, so that TCP keeps
 // retransmitting. Drop does so too, and answers TCP with a reset.
-func (n *Net) SetCut(a, b int, c fabric.Cut) { n.cuts.Set(a, b, c) }
+func (n *Net) SetCut(a, b int, c lastmile.Cut) { n.cuts.Set(a, b, c) }
 
 // Traffic returns the counters of a host's line.
 func (n *Net) Traffic(host int) Traffic { return n.hosts[host].traffic }
 
-func (n *Net) cut(a, b *host) fabric.Cut { return n.cuts.Between(a.group, b.group) }
+func (n *Net) cut(a, b *host) lastmile.Cut { return n.cuts.Between(a.group, b.group) }
 
 // Send accepts a packet from a host, and keeps the slice. It ignores a packet that is not IPv4, or is addressed to no
 // host. It models the sender's uplink, and Step continues from there.
@@ -164,9 +163,9 @@ func (n *Net) Send(now time.Time, from int, packet []byte) {
 	}
 
 	// No packet crosses a partition. Under Drop a TCP sender gets a reset at once, which bypasses the queues.
-	if c := n.cut(a, b); c != fabric.Open {
+	if c := n.cut(a, b); c != lastmile.Open {
 		a.traffic.Lost++
-		if reset := resetFor(packet); c == fabric.Drop && reset != nil {
+		if reset := resetFor(packet); c == lastmile.Drop && reset != nil {
 			n.at(event{at: now, to: from, from: to, packet: reset, stop: atHost})
 		}
 		return
@@ -249,7 +248,7 @@ func (n *Net) advance(e event) {
 	exit, entry := n.shared.Between(from.line, to.line)
 	gates := [...]*lastmile.Gate{atExit: exit, atEntry: entry, atDownlink: &to.gates.Down}
 	left, ok := gates[e.stop].Pass(e.at, len(e.packet))
-	if !ok || from.silent || to.silent || n.cut(from, to) != fabric.Open {
+	if !ok || from.silent || to.silent || n.cut(from, to) != lastmile.Open {
 		from.traffic.Lost++
 		return
 	}

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/link"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 const (
@@ -69,7 +69,7 @@ func (w *world) at(i int) time.Duration { return w.out[i].Due.Sub(began) }
 
 func TestAPolicerDropsWithoutDelay(t *testing.T) {
 	w := newWorld(2, link.Options{})
-	w.SetLine(0, fabric.Line{Up: 8_000_000, Bucket: 3000}) // 1 byte a microsecond
+	w.SetLine(0, lastmile.Line{Up: 8_000_000, Bucket: 3000}) // 1 byte a microsecond
 	for _, at := range []time.Duration{0, time.Millisecond} {
 		for range 5 {
 			w.Send(began.Add(at), 0, packet(0, 1, 1000, udp))
@@ -94,7 +94,7 @@ func TestSharedBottleneck(t *testing.T) {
 		{"within", [2][2]int{{0, 1}, {1, 0}}, [2]time.Duration{0, 0}},
 	} {
 		w := newWorld(3, link.Options{})
-		home := fabric.Line{Shared: fabric.Bottleneck{Up: 8_000_000, Down: 4_000_000}}
+		home := lastmile.Line{Shared: lastmile.Bottleneck{Up: 8_000_000, Down: 4_000_000}}
 		w.SetLine(0, home)
 		w.SetLine(1, home)
 		for _, pair := range c.pairs {
@@ -112,8 +112,8 @@ func TestSharedBottleneck(t *testing.T) {
 
 func TestLatencyAndRates(t *testing.T) {
 	w := newWorld(3, link.Options{Latency: func(a, b int) time.Duration { return time.Duration(a+b) * 10 * time.Millisecond }})
-	w.SetLine(0, fabric.Line{Up: 8_000_000}) // 1 byte a microsecond
-	w.SetLine(1, fabric.Line{Down: 4_000_000})
+	w.SetLine(0, lastmile.Line{Up: 8_000_000}) // 1 byte a microsecond
+	w.SetLine(1, lastmile.Line{Down: 4_000_000})
 	w.Send(w.now, 0, packet(0, 1, 1000, udp))
 	w.Send(w.now, 0, packet(0, 2, 500, udp))
 	w.Send(w.now, 0, packet(0, 1, 1000, udp))
@@ -150,7 +150,7 @@ func TestNearPassesFar(t *testing.T) {
 		}
 		return time.Millisecond
 	}})
-	w.SetLine(2, fabric.Line{Down: 8_000_000})
+	w.SetLine(2, lastmile.Line{Down: 8_000_000})
 	w.Send(w.now, 0, packet(0, 2, 1000, udp))
 	w.Send(w.now, 1, packet(1, 2, 1000, udp))
 	w.run()
@@ -162,10 +162,10 @@ func TestNearPassesFar(t *testing.T) {
 func TestQueueIsBounded(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		line [2]fabric.Line
+		line [2]lastmile.Line
 	}{
-		{"up", [2]fabric.Line{{Up: 8_000_000, Queue: 100 * time.Millisecond}, {}}},
-		{"down", [2]fabric.Line{{}, {Down: 8_000_000, Queue: 100 * time.Millisecond}}},
+		{"up", [2]lastmile.Line{{Up: 8_000_000, Queue: 100 * time.Millisecond}, {}}},
+		{"down", [2]lastmile.Line{{}, {Down: 8_000_000, Queue: 100 * time.Millisecond}}},
 	} {
 		w := newWorld(2, link.Options{})
 		w.SetLine(0, tt.line[0])
@@ -183,7 +183,7 @@ func TestQueueIsBounded(t *testing.T) {
 		}
 	}
 	slow := newWorld(2, link.Options{})
-	slow.SetLine(0, fabric.Line{Up: 8_000})
+	slow.SetLine(0, lastmile.Line{Up: 8_000})
 	for range 100 {
 		slow.Send(slow.now, 0, packet(0, 1, 1500, udp))
 	}
@@ -197,8 +197,8 @@ func TestLossAndJitter(t *testing.T) {
 	const packets = 10_000
 	for seed := range uint64(3) {
 		w := newWorld(2, link.Options{Seed: seed, Latency: func(int, int) time.Duration { return 10 * time.Millisecond }})
-		w.SetLine(0, fabric.Line{Loss: 0.1, Jitter: 4 * time.Millisecond})
-		w.SetLine(1, fabric.Line{Loss: 0.1, Jitter: 4 * time.Millisecond})
+		w.SetLine(0, lastmile.Line{Loss: 0.1, Jitter: 4 * time.Millisecond})
+		w.SetLine(1, lastmile.Line{Loss: 0.1, Jitter: 4 * time.Millisecond})
 		sent := make(map[uint16]time.Time)
 		for i := range packets {
 			p := packet(0, 1, 100, udp)
@@ -232,7 +232,7 @@ func TestLossAndJitter(t *testing.T) {
 func TestSameSeedSameFate(t *testing.T) {
 	fate := func() (fates []time.Duration) {
 		w := newWorld(2, link.Options{Seed: 7})
-		w.SetLine(0, fabric.Line{Loss: 0.3, Jitter: 50 * time.Millisecond, Up: 1_000_000})
+		w.SetLine(0, lastmile.Line{Loss: 0.3, Jitter: 50 * time.Millisecond, Up: 1_000_000})
 		for range 200 {
 			w.Send(w.now, 0, packet(0, 1, 100, udp))
 			w.now = w.now.Add(2 * time.Millisecond)
@@ -267,15 +267,15 @@ func TestCutsAndSilence(t *testing.T) {
 	if n := arrived(); n != 2 {
 		t.Errorf("%d of 2 arrive before the cut", n)
 	}
-	w.SetCut(1, 0, fabric.OneWay)
+	w.SetCut(1, 0, lastmile.OneWay)
 	if n := arrived(); n != 2 {
 		t.Errorf("%d of 2 arrive in the open direction", n)
 	}
-	w.SetCut(1, 0, fabric.Hold)
+	w.SetCut(1, 0, lastmile.Hold)
 	if n := arrived(); n != 1 {
 		t.Errorf("%d arrive, want the one on this side of the cut", n)
 	}
-	w.SetCut(0, 1, fabric.Open)
+	w.SetCut(0, 1, lastmile.Open)
 	w.SetSilent(2, true)
 	if n := arrived(); n != 1 {
 		t.Errorf("%d arrive, want the one to the host that is not silent", n)
@@ -284,7 +284,7 @@ func TestCutsAndSilence(t *testing.T) {
 	// What is on its way when it is cut is lost.
 	w.out = nil
 	w.Send(w.now, 0, packet(0, 1, 100, udp))
-	w.SetCut(0, 1, fabric.Hold)
+	w.SetCut(0, 1, lastmile.Hold)
 	if w.run(); len(w.out) != 0 {
 		t.Error("a packet that was on its way has crossed the cut")
 	}
@@ -296,7 +296,7 @@ func TestCutsAndSilence(t *testing.T) {
 func TestDropResetsTCP(t *testing.T) {
 	w := newWorld(2, link.Options{})
 	w.SetGroup(1, 1)
-	w.SetCut(0, 1, fabric.Drop)
+	w.SetCut(0, 1, lastmile.Drop)
 	data := packet(0, 1, 140, tcp)
 	copy(data[20:], []byte{0x30, 0x39, 0x0f, 0xa1, 0, 0, 0, 1, 0, 0, 0, 9, 5 << 4, ack})
 	w.Send(w.now, 0, data)
@@ -336,7 +336,7 @@ func TestDropResetsTCP(t *testing.T) {
 
 func TestNoInbound(t *testing.T) {
 	w := newWorld(2, link.Options{})
-	w.SetLine(1, fabric.Line{NoInbound: true})
+	w.SetLine(1, lastmile.Line{NoInbound: true})
 	for _, flags := range []byte{syn, syn | ack, ack} {
 		p := packet(0, 1, 40, tcp)
 		p[33] = flags
@@ -357,10 +357,10 @@ func FuzzSend(f *testing.F) {
 	f.Fuzz(func(t *testing.T, p []byte) {
 		w := newWorld(2, link.Options{})
 		w.SetGroup(1, 1)
-		w.SetCut(0, 1, fabric.Drop)
+		w.SetCut(0, 1, lastmile.Drop)
 		w.Send(w.now, 0, p)
-		w.SetCut(0, 1, fabric.Open)
-		w.SetLine(1, fabric.Line{NoInbound: true})
+		w.SetCut(0, 1, lastmile.Open)
+		w.SetLine(1, lastmile.Line{NoInbound: true})
 		w.Send(w.now, 0, p)
 		w.SetRouters(0, nat.Options{}, nat.Options{Symmetric: true})
 		w.Send(w.now, 0, p)
