@@ -20,8 +20,7 @@ const rivalsModule = "testground/internal/bench/rivals"
 // layers orders the folders: a package imports only from its own folder and from earlier layers. Within a folder the
 // compiler decides, by its rule for internal.
 var layers = [][]string{
-	{"internal/testbed/lastmile", "internal/testbed/netns/nat"},
-	{"block", "directio", "internal/base", "testground/fabric"},
+	{"block", "directio", "internal/base"},
 	{"unixfs", "internal/fsio", "internal/net", "internal/testbed"},
 	{"internal/content"},
 	{"blockstore"},
