@@ -32,6 +32,10 @@ func workloads() []workload {
 		lossy,
 		transfer("1 % of loss, multipath off", values{"loss": "1%", "multipath": "false"}),
 		{
+			name: "small messages beside a transfer", scenario: "chatter", peers: 3,
+			time: metric{series: "messages_time_s", figure: most, scale: 1}, small: smaller{3, with(smallFile, values{"count": "200"})},
+		},
+		{
 			name: "crowd, last peer", scenario: "flash-crowd", peers: 9,
 			time: last, small: smaller{3, smallFile},
 		},

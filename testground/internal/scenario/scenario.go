@@ -76,7 +76,7 @@ var (
 // All lists the scenarios.
 func All() []Scenario {
 	return []Scenario{
-		bootstrap, catchUp, churn, editors, fetchDAG, flashCrowd, flood, freeRide, gossip, idle, internet, joiners, liars, mixedFaults, nat, pairs, partition, policer, region, restart, slow,
+		bootstrap, catchUp, chatter, churn, editors, fetchDAG, flashCrowd, flood, freeRide, gossip, idle, internet, joiners, liars, mixedFaults, nat, pairs, partition, policer, region, restart, slow,
 		censor, comebackExchange, comebackGossip, crowdOut, garbage, muteMesh, sybil,
 	}
 }
