@@ -106,7 +106,7 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	if slices.ContainsFunc(listeners, maddr.IsBrowser) {
 		n.background("certificates", func(ctx context.Context) error { certClock.Run(ctx); return nil })
 	}
-	if paths != nil && paths.InUse() {
+	if paths != nil && paths.InUse(h) {
 		n.multipath = paths
 		n.background("multipath", func(ctx context.Context) error { paths.Run(ctx, h); return nil })
 	}

@@ -43,8 +43,16 @@ func Of(c network.Conn) (_ Stats, ok bool) {
 	}, true
 }
 
+// TCP is the sending side of a TCP connection: the kernel's [Socket], which describes the methods, or a model of one.
+type TCP interface {
+	Stats() (_ Stats, ok bool)
+	UseBBR() bool
+	DefaultsToBBR() bool
+	UseDefault()
+}
+
 // SocketOf returns the socket that a connection offers through its As method, or nil.
-func SocketOf(c network.Conn) (s *Socket) {
+func SocketOf(c network.Conn) (s TCP) {
 	c.As(&s)
 	return s
 }

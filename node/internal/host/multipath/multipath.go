@@ -18,6 +18,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,6 +27,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/transport"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/exchange"
@@ -43,7 +46,7 @@ const (
 	reportTime = time.Hour
 )
 
-// Service watches the paths of one host, whose transports must be those of its methods TCP and QUIC.
+// Service watches the paths of one host. Lanes need the transports of its methods TCP and QUIC.
 // Its methods are safe for concurrent use.
 type Service struct {
 	bulk       []protocol.ID
@@ -81,8 +84,23 @@ func New(log *slog.Logger, bulk ...protocol.ID) *Service {
 	}
 }
 
-// InUse reports whether a host listens through the service's transports. Otherwise there is no point in Run.
-func (s *Service) InUse() bool {
+// socketTransport is a transport of the node's user, whose connections may offer a connstats.TCP.
+type socketTransport interface{ OffersSockets() bool }
+
+// InUse reports whether a host listens through the service's transports, or through one that offers its sockets.
+// Otherwise there is no point in Run.
+func (s *Service) InUse(h host.Host) bool {
+	if s.takesLanes() {
+		return true
+	}
+	return slices.ContainsFunc(h.Network().ListenAddresses(), func(a ma.Multiaddr) bool {
+		t, ok := h.Network().(*swarm.Swarm).TransportForListening(a).(socketTransport)
+		return ok && t.OffersSockets()
+	})
+}
+
+// takesLanes reports whether there is a listener that hands lanes to the host.
+func (s *Service) takesLanes() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.listening
@@ -93,8 +111,10 @@ func (s *Service) Run(ctx context.Context, h host.Host) {
 	l := &lanes{Service: s, host: h}
 	defer l.tasks.Wait()
 	requests := make(chan request, pathsMax)
-	h.SetStreamHandler(protocolID, func(stream network.Stream) { readRequest(stream, requests) })
-	defer h.RemoveStreamHandler(protocolID)
+	if s.takesLanes() {
+		h.SetStreamHandler(protocolID, func(stream network.Stream) { readRequest(stream, requests) })
+		defer h.RemoveStreamHandler(protocolID)
+	}
 	for {
 		select {
 		case <-ctx.Done():

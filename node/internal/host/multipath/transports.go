@@ -92,9 +92,9 @@ type tcpConn struct {
 }
 
 func (c tcpConn) As(target any) bool {
-	if socket, ok := target.(**connstats.Socket); ok {
+	if socket, ok := target.(*connstats.TCP); ok && c.socket != nil {
 		*socket = c.socket
-		return c.socket != nil
+		return true
 	}
 	return c.CapableConn.As(target)
 }
