@@ -30,6 +30,9 @@ type Line struct {
 	Bucket int
 	// Shared lies between the line and the rest of the network. The zero value is none.
 	Shared Bottleneck
+	// StayWarm has a modelled sender keep its congestion window over a pause, as Linux does without
+	// tcp_slow_start_after_idle.
+	StayWarm bool
 }
 
 // Bottleneck is a link that several peers share, as in a home or an office. Lines with equal values share one, and the
@@ -102,7 +105,8 @@ func (n *Noise) Loses(rng *rand.Rand, from, to Line) bool {
 		return false
 	}
 	burst := max(1, from.Burst, to.Burst)
-	if n.left == 0 && rng.Float64() < share/float64(burst) {
+	chance := share / (float64(burst) - share*float64(burst-1)) // no burst begins within another
+	if n.left == 0 && rng.Float64() < chance {
 		n.left = burst
 	}
 	if n.left == 0 {

@@ -100,3 +100,16 @@ func TestCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestBurstsKeepAHighShareOfLoss(t *testing.T) {
+	var noise lastmile.Noise
+	rng, lost := rand.New(rand.NewPCG(1, 0)), 0
+	for range 100_000 {
+		if noise.Loses(rng, lastmile.Line{Loss: 0.3, Burst: 10}, lastmile.Line{}) {
+			lost++
+		}
+	}
+	if lost < 28_500 || lost > 31_500 {
+		t.Errorf("%d of 100,000 packets are lost, want 30 %%", lost)
+	}
+}
