@@ -62,6 +62,7 @@ type pipe struct {
 	n        *bareNet
 	conn     transport.CapableConn // the writer's
 	from, to network.MuxedStream
+	write    int // bytes that rates writes at a time
 }
 
 func (n *bareNet) pipe(from, to *barePeer) *pipe {
@@ -71,7 +72,7 @@ func (n *bareNet) pipe(from, to *barePeer) *pipe {
 	far, err := to.listener.Accept()
 	must.Succeed(n.t, err)
 
-	p := &pipe{n: n, conn: near}
+	p := &pipe{n: n, conn: near, write: 1 << 16}
 	p.from, err = near.OpenStream(n.t.Context())
 	must.Succeed(n.t, err)
 	p.to, err = far.AcceptStream()

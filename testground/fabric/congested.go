@@ -4,29 +4,32 @@ import (
 	"slices"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/net/connstats"
 	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 )
 
 // congested is a sender with a congestion window, which learns its path's rate from losses.
 //
-// A frame travels as a whole, with a count of the bytes that were dropped. Its acknowledgement reports what has
-// arrived, and every loss before that, as with SACK and RACK. The lost packets are then sent again, and the frame is
+// A segment travels as a whole, with a count of the bytes that were dropped. Its acknowledgement reports what has
+// arrived, and every loss before that, as with SACK and RACK. The lost packets are then sent again, and the segment is
 // delivered with the last of them. A loss that no later arrival reveals takes a timeout.
 //
 // Acknowledgements are no events, since most find the sender idle: they are applied when it next wants to send.
 type congested struct {
 	c      *conn
 	window cubic
+	bbr    *bbr // sets the window in place of CUBIC; nil unless the host has asked for it
+	stats  connstats.Stats
 	flight int // bytes that are neither acknowledged nor known to be lost, with headers
 
 	rtt      time.Duration // the last one measured
 	lastSent time.Duration // since the fabric was made
-	shrunk   time.Duration // when the window last shrank; frames sent until then do not change it again
+	shrunk   time.Duration // when the window last shrank; segments sent until then do not change it again
 
-	acks    []ack   // on their way back, in order
-	alarmed bool    // whether an event awaits the first of them
-	missing []frame // have lost packets, which no acknowledgement reports yet
-	resend  []frame // have lost packets, which wait for the window
+	acks    []ack     // on their way back, in order
+	alarmed bool      // whether an event awaits the first of them, or the end of a pause for pacing
+	missing []segment // have lost packets, which no acknowledgement reports yet
+	resend  []segment // have lost packets, which wait for the window
 }
 
 // ack is an acknowledgement of one attempt.
@@ -34,7 +37,7 @@ type ack struct {
 	at      time.Duration // when it reaches the sender
 	began   time.Duration // when the attempt did
 	size    int           // bytes that have arrived
-	missing []frame
+	missing []segment
 }
 
 func newCongested(c *conn) *congested {
@@ -47,15 +50,15 @@ func (s *congested) age(t time.Time) time.Duration { return t.Sub(s.c.nic.f.bega
 // timeout returns how long the sender waits for an acknowledgement.
 func (s *congested) timeout() time.Duration { return max(2*s.rtt, timeoutMin) }
 
-// part returns the most packets that a frame may have in the present window. A whole frame has a dozen, with which a
-// small window could not be kept. Slow start multiplies every error, and so needs quarters of the window. After it,
+// part returns the most packets that a segment may have in the present window. A whole segment has a dozen, with which a
+// small window could not be kept. Slow start and BBR multiply every error, and so need quarters of the window. Otherwise
 // halves give the same rate with fewer events.
 func (s *congested) part() int {
 	size := int(s.window.size)
-	if s.window.size < s.window.threshold {
-		return max(1, size/4)
+	if s.window.size < s.window.threshold || s.bbr != nil {
+		return min(max(1, size/4), s.c.nic.packetsMax())
 	}
-	return (size + 1) / 2
+	return min((size+1)/2, s.c.nic.packetsMax())
 }
 
 func (s *congested) ready(now time.Time) bool {
@@ -65,12 +68,20 @@ func (s *congested) ready(now time.Time) bool {
 	case len(s.resend) > 0:
 		next = s.resend[0].try.lost
 	case len(s.c.queue) > 0:
-		next = min(wireSize(len(s.c.queue[0].data)), s.part()*packetWire)
+		next = min(wireSize(s.c.unsent), s.part()*packetWire)
 	default:
+		if s.bbr != nil {
+			s.bbr.starve()
+		}
 		return false
 	}
 
-	// A frame goes if half of it fits, so that the window is kept on average.
+	if s.bbr != nil && s.bbr.sendAt > s.age(now) {
+		s.retryAt(s.bbr.sendAt)
+		return false
+	}
+
+	// A segment goes if half of it fits, so that the window is kept on average.
 	if s.flight == 0 || float64(s.flight+next/2) < s.window.size*packetWire {
 		return true
 	}
@@ -78,47 +89,50 @@ func (s *congested) ready(now time.Time) bool {
 	return false
 }
 
-func (s *congested) take(now time.Time) (fr frame, ok bool) {
+func (s *congested) take(now time.Time) (seg segment, ok bool) {
 	age := s.age(now)
 	switch {
 	case len(s.resend) > 0:
-		fr = s.resend[0]
+		seg = s.resend[0]
 		s.resend = slices.Delete(s.resend, 0, 1)
-		fr.from = nil // its writer has had the room back
-		fr.try.size, fr.try.lost = fr.try.lost, 0
+		seg.try.size, seg.try.lost = seg.try.lost, 0
 	case len(s.c.queue) > 0:
-		if s.flight == 0 && age-s.lastSent > s.timeout() {
+		paused := s.flight == 0 && age-s.lastSent > s.timeout()
+		if paused && s.bbr == nil && !s.c.nic.line.StayWarm {
 			s.window.idle()
 		}
-		fr = s.c.dequeue(s.part() * packetSize)
+		seg = s.c.dequeue(s.part()*packetSize, len(s.c.queue))
 	default:
-		return frame{}, false
+		return segment{}, false
 	}
 
-	fr.try.began, s.lastSent = age, age
-	s.flight += fr.try.size
+	seg.try.began, s.lastSent = age, age
+	s.flight += seg.try.size
 	s.window.use(float64(s.flight) / packetWire)
-	return fr, true
+	if s.bbr != nil {
+		s.bbr.pace(age, float64(seg.try.size)/packetWire)
+	}
+	return seg, true
 }
 
-// cross offers the gate each packet. A frame that has lost them all goes on empty, and keeps its place among the others.
-func (s *congested) cross(g *lastmile.Gate, fr frame, now time.Time) (frame, time.Time) {
+// cross offers the gate each packet. A segment that has lost them all goes on empty, and keeps its place among the others.
+func (s *congested) cross(g *lastmile.Gate, seg segment, now time.Time) (segment, time.Time) {
 	if g.Rate() == 0 {
-		return fr, now
+		return seg, now
 	}
-	fr.try = s.sift(fr.try, func(size int) bool {
+	seg.try = s.sift(seg.try, func(size int) bool {
 		_, ok := g.Pass(now, size)
 		return ok
 	})
-	return fr, now.Add(g.Backlog(now))
+	return seg, now.Add(g.Backlog(now))
 }
 
-func (s *congested) suffer(fr frame, due time.Time) (frame, time.Time) {
+func (s *congested) suffer(seg segment, due time.Time) (segment, time.Time) {
 	from, to := s.c.nic, s.c.remote.nic
 	if p := from.line.LossTo(to.line); p > 0 && p < 1 { // total loss is a cut
-		fr.try = s.sift(fr.try, func(int) bool { return !from.noise.Loses(from.f.rng, from.line, to.line) })
+		seg.try = s.sift(seg.try, func(int) bool { return !from.noise.Loses(from.f.rng, from.line, to.line) })
 	}
-	return fr, due
+	return seg, due
 }
 
 // sift asks for each packet of an attempt whether it survives, and counts the others as lost.
@@ -134,16 +148,16 @@ func (s *congested) sift(a attempt, survives func(size int) bool) attempt {
 	return a
 }
 
-func (s *congested) land(fr frame, now time.Time) {
-	if fr.try.lost > 0 {
-		s.missing = append(s.missing, fr)
+func (s *congested) land(seg segment, now time.Time) {
+	if seg.try.lost > 0 {
+		s.missing = append(s.missing, seg)
 	}
-	if fr.try.size == 0 {
-		s.awaitTimeout(fr)
+	if seg.try.size == 0 {
+		s.awaitTimeout(seg)
 		return
 	}
 
-	a := ack{at: s.age(now) + s.wayBack(now), began: fr.try.began, size: fr.try.size, missing: s.missing}
+	a := ack{at: s.age(now) + s.wayBack(now), began: seg.try.began, size: seg.try.size, missing: s.missing}
 	s.missing = nil
 	if n := len(s.acks); n > 0 {
 		a.at = max(a.at, s.acks[n-1].at)
@@ -153,8 +167,8 @@ func (s *congested) land(fr frame, now time.Time) {
 		s.at(a.at, func(now time.Time) { s.c.nic.offer(s.c, now) }) // even an idle sender must send these again
 	}
 
-	if fr.try.lost == 0 {
-		s.c.deliver(fr, now)
+	if seg.try.lost == 0 {
+		s.c.deliver(seg, now)
 	}
 	s.c.nic.offer(s.c, now)
 }
@@ -189,21 +203,28 @@ func (s *congested) hear(now time.Time) {
 
 		s.flight -= a.size
 		s.rtt = a.at - a.began
-		for _, fr := range a.missing {
-			fr.try.stalled = 0
-			s.lose(fr, a.at)
+		for _, seg := range a.missing {
+			seg.try.stalled = 0
+			s.lose(seg, a.at)
 		}
-		if a.began > s.shrunk {
-			s.window.grow(a.at, s.rtt, float64(a.size)/packetWire)
+		s.count(a)
+
+		acked := float64(a.size) / packetWire
+		switch {
+		case s.bbr != nil:
+			s.window.size = s.bbr.hear(a, s.window.size, float64(s.flight)/packetWire)
+		case a.began > s.shrunk:
+			s.window.grow(a.at, s.rtt, acked)
 		}
 	}
 }
 
-// lose queues a frame's lost packets again. The window shrinks once for all losses of a round trip.
-func (s *congested) lose(fr frame, age time.Duration) {
-	s.flight -= fr.try.lost
-	s.resend = append(s.resend, fr)
-	if fr.try.began > s.shrunk {
+// lose queues a segment's lost packets again. The window shrinks once for all losses of a round trip.
+func (s *congested) lose(seg segment, age time.Duration) {
+	s.flight -= seg.try.lost
+	s.resend = append(s.resend, seg)
+	s.stats.Lost += int64(seg.try.lost)
+	if s.bbr == nil && seg.try.began > s.shrunk {
 		s.window.shrink()
 		s.shrunk = age
 	}
@@ -212,39 +233,46 @@ func (s *congested) lose(fr frame, age time.Duration) {
 // awaitAck has a sender with a full window try again at the next acknowledgement. If none is on its way, the next
 // landing or the end of the cut wakes it.
 func (s *congested) awaitAck() {
-	if s.alarmed || len(s.acks) == 0 || !s.c.silentSince.IsZero() {
+	if len(s.acks) > 0 && s.c.silentSince.IsZero() {
+		s.retryAt(s.acks[0].at)
+	}
+}
+
+// retryAt has the sender try again at an age of the fabric, unless it is going to anyway.
+func (s *congested) retryAt(age time.Duration) {
+	if s.alarmed {
 		return
 	}
 	s.alarmed = true
-	s.at(s.acks[0].at, func(now time.Time) {
+	s.at(age, func(now time.Time) {
 		s.alarmed = false
 		s.c.nic.offer(s.c, now)
 	})
 }
 
-// awaitTimeout sends a frame of which nothing has arrived again, unless an acknowledgement reports its loss first. The
+// awaitTimeout sends a segment of which nothing has arrived again, unless an acknowledgement reports its loss first. The
 // first timeout is a probe. Each further one doubles the wait and takes the window, and after KeepAlive the connection
 // ends.
-func (s *congested) awaitTimeout(fr frame) {
+func (s *congested) awaitTimeout(seg segment) {
 	c, keepAlive := s.c, s.c.nic.f.o.KeepAlive
-	wait := min(max(s.timeout(), fr.try.stalled), keepAlive/2)
-	s.at(fr.try.began+wait, func(now time.Time) {
-		i := slices.IndexFunc(s.missing, func(m frame) bool { return m.seq == fr.seq && m.try == fr.try })
+	wait := min(max(s.timeout(), seg.try.stalled), keepAlive/2)
+	s.at(seg.try.began+wait, func(now time.Time) {
+		i := slices.IndexFunc(s.missing, func(m segment) bool { return m.seq == seg.seq && m.try == seg.try })
 		if i < 0 {
 			return
 		}
 		s.missing = slices.Delete(s.missing, i, i+1)
 
-		probe := fr.try.stalled == 0
-		fr.try.stalled += wait
-		if fr.try.stalled > keepAlive {
+		probe := seg.try.stalled == 0
+		seg.try.stalled += wait
+		if seg.try.stalled > keepAlive {
 			c.end(errTimeout)
 			c.remote.end(errTimeout)
 			return
 		}
 
 		s.hear(now)
-		s.lose(fr, s.age(now))
+		s.lose(seg, s.age(now))
 		if !probe {
 			s.window.restart(1)
 		}

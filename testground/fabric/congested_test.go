@@ -31,7 +31,7 @@ func rates(period time.Duration, pipes ...*pipe) []float64 {
 	read := make([]atomic.Int64, len(pipes))
 	for i, p := range pipes {
 		go func() {
-			for chunk := make([]byte, 1<<16); ; {
+			for chunk := make([]byte, p.write); ; {
 				if _, err := p.from.Write(chunk); err != nil {
 					return
 				}

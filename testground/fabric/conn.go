@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,6 +31,7 @@ const acceptMax = 256
 
 // conn is one end of a connection. Its fields are guarded by the fabric's mutex.
 type conn struct {
+	number    uint64 // the same at both ends
 	nic       *NIC
 	remote    *conn
 	transport *Transport
@@ -43,37 +44,40 @@ type conn struct {
 	// The sending side.
 	sender      sender
 	queue       []frame // frames that wait for the uplink
+	begun       int     // bytes of the first that have left
 	unsent      int     // stream bytes in queue
 	writers     []*half // streams that wait for room in queue, first come first served
 	waiting     bool    // whether the connection is in its NIC's queue for the uplink
+	turn        int64   // its place in that queue: the bytes that count as sent
 	flight      int     // stream bytes that are sent and not delivered
 	lastArrival time.Time
 	seq         uint64
-	held        []frame // stopped by a cut
-	unacked     int     // bytes that have arrived, whose acknowledgement a cut has stopped
+	held        []segment // stopped by a cut
+	unacked     int       // bytes that have arrived, whose acknowledgement a cut has stopped
 	silentSince time.Time
 
 	// The receiving side.
-	expected uint64  // sequence number of the next frame
-	early    []frame // frames that arrived ahead of it, sorted
+	expected uint64    // sequence number of the next segment
+	early    []segment // those that arrived ahead of it, sorted
+	received int64     // bytes of streams
 	accepted []*stream
 	ready    *sync.Cond // signals a stream to accept, or the connection's end
 
 	streams map[uint64]*stream
-	next    uint64 // ID of the next stream; odd ones are the dialer's
+	next    uint64    // ID of the next stream; odd ones are the dialer's
+	opening int       // streams that the other end has yet to accept
+	vacancy sync.Cond // signals that opening has fallen
 	ended   error
 	closed  atomic.Bool // whether ended is set; lock-free, as a DHT server checks it twenty times per answer
 }
 
-// frame is the unit of transmission on a connection.
+// frame is a message between the two ends of a stream. As in yamux, the reader gets it only once it is whole.
 type frame struct {
-	seq    uint64
 	kind   frameKind
 	stream uint64
 	data   []byte
-	code   uint32
-	from   *half // the writer that waits for it to leave
-	try    attempt
+	code   uint32 // of an error, or the bytes of a credit
+	from   *half  // the writer that waits for it to leave
 }
 
 type frameKind uint8
@@ -81,10 +85,11 @@ type frameKind uint8
 const (
 	frameOpen frameKind = iota
 	frameData
-	frameFin   // no more data
-	frameStop  // no more data is wanted
-	frameReset // of the stream
-	frameBye   // of the connection
+	frameFin    // no more data
+	frameStop   // no more data is wanted
+	frameReset  // of the stream
+	frameBye    // of the connection
+	frameCredit // room for more data
 )
 
 // push queues a frame for the uplink.
@@ -96,23 +101,34 @@ func (c *conn) push(fr frame) {
 	c.nic.offer(c, time.Now())
 }
 
-// deliver passes a frame to the other end. A frame that arrives early waits for its predecessors.
-func (c *conn) deliver(fr frame, now time.Time) {
+// deliver passes a segment to the other end. One that arrives early waits for its predecessors.
+func (c *conn) deliver(seg segment, now time.Time) {
 	r := c.remote
-	if fr.seq != r.expected {
-		i, _ := slices.BinarySearchFunc(r.early, fr.seq, func(e frame, seq uint64) int { return int(int64(e.seq) - int64(seq)) })
-		r.early = slices.Insert(r.early, i, fr)
+	if seg.seq != r.expected {
+		i, _ := slices.BinarySearchFunc(r.early, seg.seq, func(e segment, seq uint64) int { return cmp.Compare(e.seq, seq) })
+		r.early = slices.Insert(r.early, i, seg)
 		return
 	}
-	r.handle(fr)
-	c.flight -= len(fr.data)
-	for r.expected = fr.seq + 1; len(r.early) > 0 && r.early[0].seq == r.expected; r.expected++ {
-		fr = r.early[0]
+
+	c.unpack(seg)
+	for len(r.early) > 0 && r.early[0].seq == r.expected {
+		seg = r.early[0]
+		r.early[0] = segment{}
 		r.early = r.early[1:]
-		r.handle(fr)
-		c.flight -= len(fr.data)
+		c.unpack(seg)
 	}
 	c.nic.offer(c, now)
+}
+
+// unpack has the other end handle the segment that it expects.
+func (c *conn) unpack(seg segment) {
+	r := c.remote
+	for _, fr := range seg.frames {
+		r.handle(fr)
+	}
+	r.expected++
+	r.received += int64(seg.size)
+	c.flight -= seg.size
 }
 
 // handle applies a received frame to the connection or to one of its streams.
@@ -146,6 +162,8 @@ func (c *conn) handle(fr frame) {
 		s.in.arrived(fr.data)
 	case frameFin:
 		s.in.finish()
+	case frameCredit:
+		s.out.grant(int(fr.code))
 	case frameStop:
 		s.out.stop(network.ErrReset)
 	case frameReset:
@@ -158,6 +176,9 @@ func (c *conn) end(cause error) {
 	if c.ended != nil {
 		return
 	}
+	if c.strict() && !errors.Is(cause, network.ErrReset) {
+		cause = fmt.Errorf("%w: %w", network.ErrReset, cause)
+	}
 	c.ended = cause
 	c.closed.Store(true)
 	c.scope.Done()
@@ -168,7 +189,10 @@ func (c *conn) end(cause error) {
 	}
 	c.accepted = nil
 	c.ready.Broadcast()
+	c.vacancy.Broadcast()
 }
+
+func (c *conn) strict() bool { return c.nic.f.o.Strict }
 
 // lock locks the fabric and returns its mutex, for a deferred Unlock.
 func (c *conn) lock() *sync.Mutex {
@@ -183,10 +207,16 @@ func (c *conn) CloseWithError(code network.ConnErrorCode) error {
 	if c.ended != nil {
 		return nil
 	}
-	// Queued frames are still sent, as from a closed socket.
-	for _, s := range c.streams {
-		s.drop(errClosed)
+
+	if c.strict() {
+		c.dropBacklog()
+	} else {
+		for _, s := range c.streams {
+			s.drop(errClosed)
+		}
 	}
+
+	// The frames that remain in the queue are still sent.
 	c.push(frame{kind: frameBye, code: uint32(code)})
 	queue := c.queue
 	c.end(&network.ConnError{ErrorCode: code, TransportError: errClosed})
@@ -194,20 +224,56 @@ func (c *conn) CloseWithError(code network.ConnErrorCode) error {
 	return nil
 }
 
+// dropBacklog discards what waits for the uplink, because libp2p closes a socket without lingering. A first window's
+// worth stays, which a kernel would have handed to the line already.
+func (c *conn) dropBacklog() {
+	kept := -c.begun
+	for i, fr := range c.queue {
+		if kept+len(fr.data) <= windowStart*packetSize {
+			kept += len(fr.data)
+			continue
+		}
+		c.queue, c.unsent = c.queue[:i], max(kept, 0)
+		if i == 0 {
+			c.begun = 0
+		}
+		return
+	}
+}
+
 func (c *conn) IsClosed() bool { return c.closed.Load() }
 
 func (c *conn) OpenStream(ctx context.Context) (network.MuxedStream, error) {
 	defer c.lock().Unlock()
-	if c.ended != nil {
-		return nil, c.ended
+	if err := c.awaitVacancy(ctx); err != nil {
+		return nil, err
 	}
+
 	s := c.newStream(c.next)
+	s.opening = true
+	c.opening++
 	if tap := c.remote.nic.tap; tap != nil {
-		s.tap = io.MultiWriter(cmp.Or(s.tap, io.Discard), tap())
+		s.copy = tap()
 	}
 	c.next += 2
 	c.push(frame{kind: frameOpen, stream: s.id})
 	return s, nil
+}
+
+// awaitVacancy waits until another stream may be opened. yamux holds back those that the other end would have to refuse.
+func (c *conn) awaitVacancy(ctx context.Context) error {
+	if !c.strict() {
+		return c.ended
+	}
+	for c.opening >= acceptMax && c.ended == nil && ctx.Err() == nil {
+		stop := context.AfterFunc(ctx, func() {
+			defer c.lock().Unlock()
+			c.vacancy.Broadcast()
+		})
+		c.vacancy.Wait()
+		stop()
+	}
+	return cmp.Or(c.ended, ctx.Err())
 }
 
 func (c *conn) AcceptStream() (network.MuxedStream, error) {
@@ -220,10 +286,12 @@ func (c *conn) AcceptStream() (network.MuxedStream, error) {
 	}
 	s := c.accepted[0]
 	c.accepted = slices.Delete(c.accepted, 0, 1)
+	if far := c.remote.streams[s.id]; far != nil {
+		far.settle()
+	}
 	return s, nil
 }
 
-func (c *conn) As(any) bool                        { return false }
 func (c *conn) LocalPeer() peer.ID                 { return c.transport.id }
 func (c *conn) RemotePeer() peer.ID                { return c.peer }
 func (c *conn) RemotePublicKey() crypto.PubKey     { return c.key }

@@ -19,7 +19,7 @@ func TestFlightAfterReordering(t *testing.T) {
 		c.flight += size
 	}
 	for _, seq := range []uint64{2, 1, 0} {
-		c.deliver(frame{seq: seq, kind: frameData, data: make([]byte, sizes[seq])}, time.Now())
+		c.deliver(segment{seq: seq, size: sizes[seq]}, time.Now())
 	}
 	if c.flight != 0 {
 		t.Errorf("%d bytes are still in flight", c.flight)

@@ -34,7 +34,7 @@ func (f *Fabric) cut(a, b *NIC) Cut {
 func (f *Fabric) joined(a, b *NIC) bool { return f.cut(a, b) == Open && f.cut(b, a) == Open }
 
 // recheck applies the current cuts to the connections of n: it resets them, starts or cancels their timeout, and
-// resumes held frames.
+// resumes held segments.
 func (f *Fabric) recheck(n *NIC) {
 	now := time.Now()
 	for _, c := range n.inOrder() {
@@ -59,15 +59,15 @@ func (f *Fabric) recheck(n *NIC) {
 	}
 }
 
-// resume sends the frames and acknowledgements that a cut has held, if their way is open.
+// resume sends the segments and acknowledgements that a cut has held, if their way is open.
 func (c *conn) resume(now time.Time) {
 	if c.nic.f.cut(c.nic, c.remote.nic) != Open {
 		return
 	}
 	held := c.held
 	c.held = nil
-	for _, fr := range held {
-		c.travel(fr, now)
+	for _, seg := range held {
+		c.travel(seg, now)
 	}
 	if c.nic.f.o.Congestion {
 		c.nic.offer(c, now) // the acknowledgements that the cut has held count now

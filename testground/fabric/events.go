@@ -17,7 +17,7 @@ func (e event) before(o event) bool {
 }
 
 // events is a binary heap with the next event first. It avoids container/heap, which would allocate twice per event,
-// and every frame causes three events.
+// and every segment causes three events.
 type events []event
 
 func (h *events) push(e event) {

@@ -4,8 +4,9 @@
 //
 // It models TCP: a connection's bytes arrive in order, and connections share an uplink fairly. By default
 // a sender is ideal (ideal.go): its data in flight is the bandwidth-delay product, and a loss costs only a
-// round trip. With Options.Congestion it pays for slow start and loss (congested.go). Read path.go first,
-// which follows a frame. For real packets, use package quicnet.
+// round trip. With Options.Congestion it pays for slow start and loss (congested.go). Streams write frames,
+// which travel in segments. Read path.go first, which follows a segment.
+// For real packets, use package quicnet.
 //
 // Invariant: events happen one at a time, ordered by (time, sequence number), so the network's
 // behaviour follows from its seed and the timing of the hosts' calls.
@@ -14,7 +15,6 @@ package fabric
 import (
 	"crypto/sha256"
 	"hash"
-	"io"
 	"math/rand/v2"
 	"net/netip"
 	"sync"
@@ -34,17 +34,21 @@ type Options struct {
 	// Seed determines jitter and loss.
 	Seed uint64
 
-	// Congestion gives each connection a congestion window, which follows CUBIC. Without it, queues and policers only
-	// limit the rate, and losses come singly.
+	// Congestion gives each connection a congestion window, which follows CUBIC or BBR. Without it, queues and
+	// policers only limit the rate, losses come singly, and connections share an uplink by writes instead of bytes.
 	Congestion bool
+
+	// Strict has streams, closes and dials behave as go-libp2p's do over TCP and yamux, which behaviour_test.go checks.
+	// Without it they are more forgiving: a stream takes 4 MiB that nobody reads, only a call that waits has a deadline,
+	// and handshakes ask no gater.
+	Strict bool
 
 	// HolePunching lets a dial in through Line.NoInbound if the peer there has dialled the other too, and libp2p marks
 	// both dials as a simultaneous connect.
 	HolePunching bool
 
-	// Tap, if not nil, is called for each end of a new stream, and returns a writer that gets a copy of the bytes which
-	// that end sends. The writer must not block or call into the fabric.
-	Tap func() io.Writer
+	// Tap, if not nil, is called for each end of a new stream.
+	Tap func(StreamEnd) Tap
 }
 
 // Fabric is a network. Make it, and all hosts on it, in one bubble, or in none.

@@ -6,12 +6,12 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 )
 
-// lossLight is the highest loss rate at which dials and an ideal sender's retransmissions are assumed to arrive. At
+// lossLight is the highest loss rate at which an ideal sender's dials and retransmissions are assumed to arrive. At
 // most one packet in a hundred would be lost twice.
 const lossLight = 0.1
 
 // ideal is a sender that knows its path's rate from the first byte. It overflows no queue and no policer, and a random
-// loss delays a frame without slowing the others.
+// loss delays a segment without slowing the others.
 type ideal struct{ c *conn }
 
 func (s ideal) ready(time.Time) bool {
@@ -19,26 +19,26 @@ func (s ideal) ready(time.Time) bool {
 	return len(c.queue) > 0 && c.flight+c.unacked < c.nic.flightMax(c.remote.nic)
 }
 
-func (s ideal) take(time.Time) (frame, bool) {
+func (s ideal) take(time.Time) (segment, bool) {
 	if len(s.c.queue) == 0 {
-		return frame{}, false
+		return segment{}, false
 	}
-	return s.c.dequeue(frameSize), true
+	return s.c.dequeue(frameSize, 1), true
 }
 
-func (s ideal) cross(g *lastmile.Gate, fr frame, now time.Time) (frame, time.Time) {
-	return fr, g.Wait(now, fr.try.size)
+func (s ideal) cross(g *lastmile.Gate, seg segment, now time.Time) (segment, time.Time) {
+	return seg, g.Wait(now, seg.try.size)
 }
 
-func (s ideal) suffer(fr frame, due time.Time) (frame, time.Time) {
+func (s ideal) suffer(seg segment, due time.Time) (segment, time.Time) {
 	c := s.c
 	if p := c.nic.line.LossTo(c.remote.nic.line); p > 0 && p < 1 { // total loss is a cut
-		due = s.retransmit(fr.try.packets(), p, due)
+		due = s.retransmit(seg.try.packets(), p, due)
 	}
-	return fr, due
+	return seg, due
 }
 
-func (s ideal) land(fr frame, now time.Time) { s.c.deliver(fr, now) }
+func (s ideal) land(seg segment, now time.Time) { s.c.deliver(seg, now) }
 
 // retransmit returns the arrival time of the last of n packets, which would arrive at due but are each lost with
 // probability p. A connection that gets nothing through for KeepAlive ends.

@@ -4,6 +4,8 @@ import (
 	"io"
 	"math"
 	"net/netip"
+	"slices"
+	"sort"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
@@ -14,6 +16,9 @@ const (
 	packetSize = 1400 // payload bytes per packet
 	headerSize = 60   // header bytes per packet
 	packetWire = packetSize + headerSize
+	// A segment has at most segmentPackets, and occupies an uplink for at most segmentTime.
+	segmentPackets = 12
+	segmentTime    = 10 * time.Millisecond
 	// queueTime bounds a connection's data in flight beyond the bandwidth-delay product. It models the queue that
 	// congestion control leaves at a bottleneck.
 	queueTime = 20 * time.Millisecond
@@ -38,7 +43,8 @@ type NIC struct {
 
 	listeners map[uint16]*listener
 	conns     map[*conn]uint64 // the values number them in order of creation
-	waiting   []*conn          // round-robin queue of connections with frames to send
+	waiting   []*conn          // connections with segments to send, in the order of their turns
+	round     int64            // the highest turn that has been served
 	sending   bool
 	gates     lastmile.Gates
 	noise     lastmile.Noise
@@ -47,7 +53,8 @@ type NIC struct {
 	tap       func() io.Writer // see TapInbound
 }
 
-// TapInbound is like Options.Tap, for the openers' ends of the streams that other peers open to this one.
+// TapInbound has tap called for each stream that another peer opens to this one. Its writer gets a copy of the opener's
+// bytes, and must not block or call into the fabric.
 func (n *NIC) TapInbound(tap func() io.Writer) {
 	n.f.mu.Lock()
 	defer n.f.mu.Unlock()
@@ -132,20 +139,42 @@ func (n *NIC) flightMax(o *NIC) int {
 	return max(flightMin, int(delay.Seconds()*float64(rate)/8))
 }
 
-// offer queues a connection for the uplink, if it has frames and room in its window.
+// offer queues a connection for the uplink, if it has segments and room in its window.
 func (n *NIC) offer(c *conn, now time.Time) {
 	if c.waiting || n.dead || !c.sender.ready(now) {
 		return
 	}
 	c.waiting = true
-	n.waiting = append(n.waiting, c)
+	n.enqueue(c)
 	if !n.sending {
 		n.send(now)
 	}
 }
 
-// send serves the waiting connections round robin, one frame each. When a frame occupies the uplink, send schedules
-// itself for the time at which the frame has left.
+// enqueue gives a connection its place among those that wait.
+//
+// With congestion control this is start-time fair queueing: the one that has sent the fewest bytes goes first. A pause
+// earns it the lead of one packet, so a sparse flow waits for no bulk flow, as in Linux's fair queues.
+func (n *NIC) enqueue(c *conn) {
+	place := len(n.waiting)
+	if n.f.o.Congestion {
+		c.turn = max(c.turn, n.round-packetWire)
+		place = sort.Search(place, func(i int) bool { return n.waiting[i].turn > c.turn })
+	}
+	n.waiting = slices.Insert(n.waiting, place, c)
+}
+
+// packetsMax returns the most packets of a segment. Nothing overtakes one, so a slow fair queue needs small ones.
+func (n *NIC) packetsMax() int {
+	if n.line.Up == 0 || !n.queuesFairly() {
+		return segmentPackets
+	}
+	fit := int(segmentTime.Seconds() * float64(n.line.Up) / 8 / packetWire)
+	return min(max(fit, 1), segmentPackets)
+}
+
+// send serves the waiting connections in turn, one segment each. When a segment occupies the uplink, send schedules
+// itself for the time at which the segment has left.
 func (n *NIC) send(now time.Time) {
 	n.sending = false
 	for len(n.waiting) > 0 && !n.sending {
@@ -153,25 +182,26 @@ func (n *NIC) send(now time.Time) {
 		n.waiting[0] = nil
 		n.waiting = n.waiting[1:]
 		c.waiting = false
-		fr, ok := c.sender.take(now)
+		seg, ok := c.sender.take(now)
 		if !ok {
 			continue
 		}
 
-		n.traffic.BytesOut += int64(fr.try.size)
-		n.traffic.PacketsOut += int64(fr.try.packets())
+		n.round = max(n.round, c.turn)
+		c.turn += int64(seg.try.size)
+		n.traffic.BytesOut += int64(seg.try.size)
+		n.traffic.PacketsOut += int64(seg.try.packets())
 		if n.queuesFairly() {
-			left := now.Add(lastmile.Airtime(fr.try.size, n.line.Up))
-			c.depart(fr, left)
+			left := now.Add(lastmile.Airtime(seg.try.size, n.line.Up))
+			c.depart(seg, left)
 			if left.After(now) {
 				n.sending = true
 				n.f.at(left, n.send)
 			}
 		} else {
-			c.depart(c.sender.cross(&n.gates.Up, fr, now))
+			c.depart(c.sender.cross(&n.gates.Up, seg, now))
 		}
 
-		fr.from.sent(len(fr.data))
 		n.offer(c, now)
 	}
 }

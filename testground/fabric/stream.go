@@ -1,31 +1,36 @@
 package fabric
 
 import (
+	"bytes"
 	"io"
 	"os"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-yamux/v5"
 )
 
 const (
-	// windowSize is how many bytes of a stream may be written and not yet read.
-	windowSize = 4 << 20
 	// unsentMax is how many of a connection's bytes may wait for the line. Its streams share the limit, as they would
 	// share a socket's buffer, so that a sender cannot evade it by opening a stream for each message.
 	unsentMax = 256 << 10
-	// frameSize is the maximum payload of a frame, in bytes. Connections take turns frame by frame.
-	frameSize = 16 << 10
+	// frameSize is the maximum payload of a frame, in bytes, and strictFrameSize that of yamux.
+	frameSize       = 16 << 10
+	strictFrameSize = 64<<10 - 12
 )
 
 // stream is one end of a stream: two halves that end independently.
 type stream struct {
-	c   *conn
-	id  uint64
-	in  half
-	out half
-	tap io.Writer // may be nil
+	c       *conn
+	id      uint64
+	in      half
+	out     half
+	window  window // of in
+	opening bool   // counts in conn.opening
+
+	tap  Tap       // may be nil
+	copy io.Writer // of NIC.TapInbound; may be nil
 }
 
 // half is one direction of a stream, as one end sees it.
@@ -37,7 +42,7 @@ type half struct {
 	data   [][]byte // in: arrived, not read
 	unsent int      // out: bytes that wait for the line
 	queued bool     // out: among the connection's writers
-	unread int      // out: bytes written, not read at the other end
+	room   int      // out: bytes that the other end will still take
 }
 
 // signal wakes the goroutines that wait on a half. It is an object of its own, so that the event of a distant deadline
@@ -53,8 +58,9 @@ func (c *conn) newStream(id uint64) *stream {
 	for _, h := range []*half{&s.in, &s.out} {
 		h.s, h.signal = s, &signal{changed: sync.Cond{L: &c.nic.f.mu}}
 	}
+	s.openWindow()
 	if tap := c.nic.f.o.Tap; tap != nil {
-		s.tap = tap()
+		s.tap = tap(StreamEnd{Local: c.nic.addr, Remote: c.remote.nic.addr, Conn: c.number, Stream: id})
 	}
 	c.streams[id] = s
 	return s
@@ -62,8 +68,11 @@ func (c *conn) newStream(id uint64) *stream {
 
 // arrived buffers received data for Read.
 func (h *half) arrived(p []byte) {
+	if h.s.tap != nil {
+		h.s.tap.Arrived(len(p))
+	}
 	if h.ended != nil {
-		h.credit(len(p)) // the data is discarded, so release its window
+		h.s.discarded(len(p))
 		return
 	}
 	h.data = append(h.data, p)
@@ -79,8 +88,11 @@ func (h *half) finish() {
 	}
 }
 
-// stop ends a half at once.
+// stop ends a half at once. In yamux an orderly end is final, so data that has arrived with its end stays readable.
 func (h *half) stop(cause error) {
+	if h.ended == io.EOF && h.s.c.strict() {
+		return
+	}
 	if h.ended == nil || h.ended == io.EOF {
 		h.ended = cause
 	}
@@ -126,18 +138,33 @@ func (c *conn) sent(n int) {
 	}
 }
 
-// credit gives the writer at the other end room for n more bytes.
-func (h *half) credit(n int) {
-	if far := h.s.c.remote.streams[h.s.id]; far != nil {
-		far.out.unread -= n
-		far.out.wakeWriter()
+// settle notes that the stream no longer waits to be accepted.
+func (s *stream) settle() {
+	if s.opening {
+		s.opening = false
+		s.c.opening--
+		s.c.vacancy.Broadcast()
 	}
 }
 
-// forget frees a stream of which both halves have ended.
+// over reports whether nothing can happen to the stream any more. Unless it is strict, it can still lose unread data.
+func (s *stream) over() bool {
+	if s.in.ended == nil || s.out.ended == nil {
+		return false
+	}
+	return s.c.strict() || len(s.in.data) == 0
+}
+
+// forget frees a stream that is over.
 func (s *stream) forget() {
-	if s.in.ended != nil && s.out.ended != nil && len(s.in.data) == 0 {
-		delete(s.c.streams, s.id)
+	if !s.over() {
+		return
+	}
+	delete(s.c.streams, s.id)
+	s.settle()
+	if s.tap != nil {
+		s.tap.Ended(s.in.ended, s.out.ended)
+		s.tap = nil
 	}
 }
 
@@ -149,19 +176,31 @@ func (s *stream) drop(cause error) {
 
 // abort ends the stream on both sides.
 func (s *stream) abort(code network.StreamErrorCode) {
-	if s.in.ended != nil && s.out.ended != nil && len(s.in.data) == 0 {
+	if s.over() {
 		return
 	}
 	s.c.push(frame{kind: frameReset, stream: s.id, code: uint32(code)})
 	s.drop(&network.StreamError{ErrorCode: code})
 }
 
+// late returns an error if the deadline has passed.
+func (h *half) late() error {
+	switch {
+	case h.deadline.IsZero() || time.Now().Before(h.deadline):
+		return nil
+	case h.s.c.strict():
+		return yamux.ErrTimeout // a net.Error, but not os.ErrDeadlineExceeded
+	default:
+		return os.ErrDeadlineExceeded
+	}
+}
+
 // wait waits for a change, or the deadline.
 func (h *half) wait() error {
+	if err := h.late(); err != nil {
+		return err
+	}
 	if !h.deadline.IsZero() {
-		if !time.Now().Before(h.deadline) {
-			return os.ErrDeadlineExceeded
-		}
 		h.setAlarm(h.s.c.nic.f)
 	}
 	h.changed.Wait()
@@ -201,8 +240,11 @@ func (s *stream) Read(p []byte) (int, error) {
 			h.data[0] = nil
 			h.data = h.data[1:]
 		}
+		if s.c.strict() {
+			break // yamux returns no more than one frame
+		}
 	}
-	h.credit(n)
+	s.consumed(n)
 	s.forget()
 	return n, nil
 }
@@ -220,8 +262,8 @@ func (s *stream) Write(p []byte) (int, error) {
 		}
 
 		// Two limits block a writer: the connection's send queue, and the stream's receive window. Only the queue has a
-		// waiting list; the remote reader signals room in the window directly.
-		if full := h.full(); full || h.unread >= windowSize {
+		// waiting list; a credit wakes its stream directly.
+		if full := h.full(); full || h.room <= 0 {
 			if full && !h.queued {
 				h.queued = true
 				s.c.writers = append(s.c.writers, h)
@@ -233,16 +275,31 @@ func (s *stream) Write(p []byte) (int, error) {
 		}
 
 		n := min(len(p)-written, frameSize)
-		h.unsent += n
-		h.unread += n
-		s.c.unsent += n
-		s.c.push(frame{kind: frameData, stream: s.id, data: append([]byte(nil), p[written:written+n]...), from: h})
-		if s.tap != nil {
-			s.tap.Write(p[written : written+n]) // a failing tap must not affect the stream
+		if s.c.strict() {
+			if err := h.late(); err != nil {
+				return written, err
+			}
+			n = min(len(p)-written, strictFrameSize, h.room)
 		}
+		s.send(p[written : written+n])
 		written += n
 	}
 	return written, nil
+}
+
+// send queues a copy of p as one frame.
+func (s *stream) send(p []byte) {
+	s.out.unsent += len(p)
+	s.out.room -= len(p)
+	s.c.unsent += len(p)
+	s.c.push(frame{kind: frameData, stream: s.id, data: bytes.Clone(p), from: &s.out})
+
+	if s.tap != nil {
+		s.tap.Sent(p)
+	}
+	if s.copy != nil {
+		s.copy.Write(p) // its failure must not affect the stream
+	}
 }
 
 func (s *stream) Close() error {
@@ -259,13 +316,16 @@ func (s *stream) CloseWrite() error {
 		s.out.changed.Broadcast()
 		s.forget()
 	}
+	if s.out.ended != io.EOF && s.c.strict() {
+		return s.out.ended
+	}
 	return nil
 }
 
 func (s *stream) CloseRead() error {
 	defer s.c.lock().Unlock()
 	h := &s.in
-	if h.ended == nil {
+	if h.ended == nil && !s.c.strict() { // yamux does not tell the writer
 		s.c.push(frame{kind: frameStop, stream: s.id})
 	}
 	h.stop(network.ErrReset)

@@ -1,19 +1,25 @@
 package fabric
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/pnet"
+	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/core/transport"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -24,6 +30,8 @@ const (
 	handshakeTrips = 2
 	// dialTimeout is how long a dial waits for an answer.
 	dialTimeout = 15 * time.Second
+	// connectTimeout is how long libp2p's TCP transport waits for the answer to its first packet.
+	connectTimeout = 5 * time.Second
 	// retryFirst is the delay before an unanswered dial is retried. It doubles with each retry.
 	retryFirst = time.Second
 	// backlogMax is how many connections may wait to be accepted.
@@ -36,6 +44,7 @@ const (
 var (
 	errRefused     = errors.New("connection refused")
 	errUnreachable = errors.New("no answer")
+	errGated       = errors.New("gater rejected connection")
 	errReset       = errors.New("connection reset by peer")
 )
 
@@ -47,19 +56,31 @@ type Transport struct {
 	port      uint16 // of the last dial
 	listening uint16 // the port of the last listener
 	resources network.ResourceManager
+	gater     connmgr.ConnectionGater // may be nil
+	psk       pnet.PSK
 }
 
 // Transport returns a libp2p option that makes n the host's only transport. It uses TCP multiaddrs, so that code which
 // inspects addresses sees ordinary ones.
 func (n *NIC) Transport() libp2p.Option {
-	return libp2p.Transport(func(id peer.ID, key crypto.PrivKey, r network.ResourceManager) (transport.Transport, error) {
-		return n.NewTransport(id, key, r), nil
+	return libp2p.Transport(func(id peer.ID, key crypto.PrivKey, r network.ResourceManager, g connmgr.ConnectionGater, psk pnet.PSK) transport.Transport {
+		t := n.NewTransport(id, key, r)
+		t.Guard(g, psk)
+		return t
 	})
 }
 
 // NewTransport is like Transport, for a swarm that is assembled without libp2p.New.
 func (n *NIC) NewTransport(id peer.ID, key crypto.PrivKey, r network.ResourceManager) *Transport {
 	return &Transport{nic: n, id: id, key: key.GetPublic(), port: ephemeral, resources: r}
+}
+
+// Guard gives a new transport its host's gater and the key of its private network, each of which may be nil. Only a
+// strict fabric heeds them.
+func (t *Transport) Guard(g connmgr.ConnectionGater, psk pnet.PSK) {
+	if t.nic.f.o.Strict {
+		t.gater, t.psk = g, psk
+	}
 }
 
 var _ transport.Transport = (*Transport)(nil)
@@ -128,6 +149,11 @@ func (t *Transport) Dial(ctx context.Context, addr ma.Multiaddr, p peer.ID) (tra
 		scope.Done()
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
+
+	if t.gater != nil && !t.gater.InterceptSecured(network.DirOutbound, p, c) {
+		c.Close()
+		return nil, fmt.Errorf("dial %s: %w", addr, errGated)
+	}
 	return c, nil
 }
 
@@ -152,7 +178,7 @@ func (t *Transport) dial(ctx context.Context, d *dial) (transport.CapableConn, e
 		d.given = true
 		if d.conn != nil { // it succeeded at the same moment
 			c := d.conn
-			f.at(time.Now(), func(time.Time) { c.closeQuietly() })
+			f.at(time.Now(), func(time.Time) { c.closeQuietly(errClosed) })
 		}
 		return nil, context.Cause(ctx)
 	}
@@ -160,13 +186,14 @@ func (t *Transport) dial(ctx context.Context, d *dial) (transport.CapableConn, e
 
 // dial is a connection attempt in progress.
 type dial struct {
-	tries int
-	t     *Transport
-	to    netip.AddrPort
-	peer  peer.ID
-	scope network.ConnManagementScope
-	done  chan struct{}
-	given bool // the dialer has given up
+	tries  int
+	waited time.Duration // until the next try
+	t      *Transport
+	to     netip.AddrPort
+	peer   peer.ID
+	scope  network.ConnManagementScope
+	done   chan struct{}
+	given  bool // the dialer has given up
 	// punches means that the dial is a hole punch.
 	punches bool
 	// answered means that the other end has received the first packet.
@@ -176,6 +203,9 @@ type dial struct {
 }
 
 func (d *dial) end(c *conn, err error) {
+	if d.err != nil {
+		return // an answer after the timeout
+	}
 	d.conn, d.err = c, err
 	close(d.done)
 }
@@ -186,7 +216,18 @@ func (d *dial) begin(now time.Time) {
 	if d.t.nic.dead || d.given || d.answered {
 		return
 	}
-	f.at(now.Add(retryFirst<<d.tries), d.begin)
+
+	pause := retryFirst << d.tries
+	if f.o.Strict {
+		pause = min(pause, connectTimeout-d.waited)
+	}
+	if pause == 0 {
+		d.given = true
+		d.end(nil, os.ErrDeadlineExceeded)
+		return
+	}
+	f.at(now.Add(pause), d.begin)
+	d.waited += pause
 	d.tries++
 	d.openHole(now)
 	to := f.nics[d.to.Addr()]
@@ -202,17 +243,49 @@ func (d *dial) knock(now time.Time, to *NIC) {
 	if to.dead || !d.passesNAT(now, to) || !f.joined(from, to) || d.answered {
 		return
 	}
-	if p := from.line.LossTo(to.line); p > lossLight && f.lost(2, p) > 0 { // this packet, or its answer
+	loss := from.line.LossTo(to.line)
+	if loss <= lossLight && !f.o.Congestion {
+		loss = 0
+	}
+	if loss > 0 && f.lost(2, loss) > 0 { // this packet, or its answer
 		return
 	}
+
 	d.answered = true
 	back := now.Add(f.delay(to, from))
 	if to.listeners[d.to.Port()] == nil {
-		f.at(back, func(time.Time) { d.end(nil, errRefused) })
+		f.at(back, func(time.Time) { d.end(nil, f.refusal()) })
 		return
 	}
 	trips := time.Duration(handshakeTrips-1) * (f.delay(from, to) + f.delay(to, from))
+	if loss > 0 && f.o.Congestion {
+		trips += f.stall(loss, trips) + f.stall(loss, trips) // one packet each way
+	}
 	f.at(now.Add(trips), func(now time.Time) { d.accept(now, to) })
+}
+
+// stall draws how long a lone packet is delayed by loss. Each loss takes a timeout, which doubles.
+func (f *Fabric) stall(loss float64, rtt time.Duration) (wait time.Duration) {
+	for timeout := max(2*rtt, timeoutMin); wait < dialTimeout && f.lost(1, loss) > 0; timeout *= 2 {
+		wait += timeout
+	}
+	return wait
+}
+
+// refusal returns the error of a dial to a port on which nobody listens.
+func (f *Fabric) refusal() error {
+	if f.o.Strict {
+		return os.NewSyscallError("connect", syscall.ECONNREFUSED)
+	}
+	return errRefused
+}
+
+// mismatch returns the error of a dial that reaches another peer than it wants.
+func (f *Fabric) mismatch(want, got peer.ID) error {
+	if f.o.Strict {
+		return sec.ErrPeerIDMismatch{Expected: want, Actual: got}
+	}
+	return fmt.Errorf("peer is %s, not %s", got, want)
 }
 
 // accept completes the handshake. The listener gets its end of the connection now, and the dialer one trip later. Where
@@ -225,8 +298,12 @@ func (d *dial) accept(now time.Time, to *NIC) {
 	}
 
 	back := now.Add(f.delay(to, from))
+	if !bytes.Equal(l.t.psk, d.t.psk) {
+		f.at(back, func(time.Time) { d.end(nil, errReset) })
+		return
+	}
 	if l.t.id != d.peer {
-		f.at(back, func(time.Time) { d.end(nil, fmt.Errorf("peer is %s, not %s", l.t.id, d.peer)) })
+		f.at(back, func(time.Time) { d.end(nil, f.mismatch(d.peer, l.t.id)) })
 		return
 	}
 	if len(l.backlog) >= backlogMax {
@@ -249,7 +326,12 @@ func (d *dial) accept(now time.Time, to *NIC) {
 
 	f.at(back, func(time.Time) {
 		if d.given {
-			c.closeQuietly()
+			c.closeQuietly(errClosed)
+			return
+		}
+		if errors.Is(r.ended, errGated) {
+			c.end(errReset)
+			d.end(nil, errReset)
 			return
 		}
 		d.end(c, nil)
@@ -264,6 +346,7 @@ func (f *Fabric) newConn(from, to *Transport, near, far ma.Multiaddr) (c, r *con
 			nic: t.nic, transport: t, key: o.key, peer: o.id, addr: addr, farAddr: farAddr,
 			ready: sync.NewCond(&f.mu), streams: make(map[uint64]*stream), next: next,
 		}
+		c.vacancy.L = &f.mu
 		c.sender = ideal{c}
 		if f.o.Congestion {
 			c.sender = newCongested(c)
@@ -273,14 +356,15 @@ func (f *Fabric) newConn(from, to *Transport, near, far ma.Multiaddr) (c, r *con
 	}
 	c, r = end(from, to, near, far, 1), end(to, from, far, near, 2)
 	c.remote, r.remote = r, c
+	c.number, r.number = f.conns/2, f.conns/2
 	return c, r
 }
 
 // closeQuietly closes a connection that no host has received yet.
-func (c *conn) closeQuietly() {
+func (c *conn) closeQuietly(cause error) {
 	c.push(frame{kind: frameBye, code: uint32(network.ConnNoError)})
 	queue := c.queue
-	c.end(errClosed)
+	c.end(cause)
 	c.queue = queue
 }
 
@@ -319,7 +403,28 @@ func (t *Transport) Listen(addr ma.Multiaddr) (transport.Listener, error) {
 	return l, nil
 }
 
+// Accept returns the next connection that the gater admits. It asks without the fabric's lock, as a gater may do anything.
 func (l *listener) Accept() (transport.CapableConn, error) {
+	for {
+		c, err := l.next()
+		switch g := l.t.gater; {
+		case err != nil:
+			return nil, err
+		case g == nil:
+			return c, nil
+		case !g.InterceptAccept(c):
+			mu := c.lock()
+			c.closeQuietly(errGated)
+			mu.Unlock()
+		case !g.InterceptSecured(network.DirInbound, c.peer, c):
+			c.Close()
+		default:
+			return c, nil
+		}
+	}
+}
+
+func (l *listener) next() (*conn, error) {
 	f := l.t.nic.f
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -338,7 +443,7 @@ func (l *listener) Accept() (transport.CapableConn, error) {
 func (l *listener) end() {
 	l.closed = true
 	for _, c := range l.backlog {
-		c.closeQuietly()
+		c.closeQuietly(errClosed)
 	}
 	l.backlog = nil
 	l.ready.Broadcast()

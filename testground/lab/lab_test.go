@@ -66,7 +66,11 @@ func TestOneWay(t *testing.T) {
 			p := net.Peers()
 			var got [2]atomic.Int64
 			talk := func(i int, s network.Stream) {
-				time.AfterFunc(2*time.Second, func() { s.Write(make([]byte, size)) })
+				time.AfterFunc(2*time.Second, func() {
+					for range size / 1024 { // a write arrives only whole
+						s.Write(make([]byte, 1024))
+					}
+				})
 				for n := int64(1); n > 0; got[i].Add(n) {
 					n, _ = io.CopyN(io.Discard, s, 1024)
 				}

@@ -25,6 +25,7 @@ const (
 	realNet = "real"
 	// deviationMax is the share by which a time in the default network may differ from the real one.
 	deviationMax = 0.3
+	roughFactor  = 2
 )
 
 // validate runs each workload on real daemons and in the simulated networks, and shows the ratios of their times. It
@@ -154,7 +155,7 @@ func (v *validation) section() (text string, missed error) {
 	for _, net := range v.nets {
 		t.Columns = append(t.Columns, net+" ÷ real:")
 	}
-	t.Columns = append(t.Columns, "not modelled")
+	t.Columns = append(t.Columns, "modelled roughly")
 
 	lateness := metric{series: "packets_late_mean_s", figure: most, scale: 1e3}
 	for _, w := range v.list {
@@ -165,7 +166,7 @@ func (v *validation) section() (text string, missed error) {
 			cells = append(cells, cell)
 			missed = errors.Join(missed, err)
 		}
-		t.Add(append(cells, w.unmodelled)...)
+		t.Add(append(cells, w.rough)...)
 	}
 
 	command := "go run ./testground validate -seeds " + v.seeds
@@ -188,8 +189,12 @@ func (v *validation) ratio(w workload, net string) (cell string, missed error) {
 	if math.Abs(ratio-1) <= deviationMax {
 		return fmt.Sprintf("%.2f", ratio), nil
 	}
-	if net == sim.DefaultMedium && w.unmodelled == "" && !v.short {
+	switch {
+	case net != sim.DefaultMedium || v.short:
+	case w.rough == "":
 		missed = fmt.Errorf("validate %q: %s takes %.2f times the real time, want it within %.0f %%", w.name, net, ratio, 100*deviationMax)
+	case max(ratio, 1/ratio) > roughFactor:
+		missed = fmt.Errorf("validate %q: %s takes %.2f times the real time, want it within a factor of %d", w.name, net, ratio, roughFactor)
 	}
 	return fmt.Sprintf("**%.2f**", ratio), missed
 }

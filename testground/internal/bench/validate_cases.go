@@ -8,8 +8,8 @@ type workload struct {
 	values   map[string]string
 	time     metric
 	small    smaller
-	// unmodelled names what the real run has and the default network lacks. Such a row has no goal.
-	unmodelled string
+	// rough names what the default network models only roughly. Such a row may be off by roughFactor.
+	rough string
 }
 
 // workloads returns the rows of the validation table.
@@ -24,7 +24,7 @@ func workloads() []workload {
 		}
 	}
 	lossy := transfer("1 % of loss", values{"loss": "1%"})
-	lossy.unmodelled = "BBR"
+	lossy.rough = "BBR"
 
 	return []workload{
 		transfer("clean", nil),

@@ -25,29 +25,31 @@ func TestWorkloads(t *testing.T) {
 	}
 }
 
-// TestValidationGoal: every large deviation is marked, but only the default network's fails, unless it has a known cause.
+// TestValidationGoal: every large deviation is marked, but only the default network's fails. A rough row has more room.
 func TestValidationGoal(t *testing.T) {
 	took := func(seconds float64) []measure.Run {
 		return []measure.Run{{Measures: []measure.Summary{{Name: "time_s", Count: 1, Max: seconds}}}}
 	}
 	for _, c := range []struct {
-		net, unmodelled string
-		runs            []measure.Run
-		cell            string
-		missed          bool
+		net, rough string
+		runs       []measure.Run
+		cell       string
+		missed     bool
 	}{
 		{"cubic", "", took(7.5), "0.75", false},
 		{"cubic", "", took(6.5), "**0.65**", true},
 		{"cubic", "", took(13.5), "**1.35**", true},
 		{"cubic", "BBR", took(13.5), "**1.35**", false},
+		{"cubic", "BBR", took(21), "**2.10**", true},
+		{"cubic", "BBR", took(4), "**0.40**", true},
 		{"mem", "", took(1), "**0.10**", false},
 		{"cubic", "", nil, "–", true},
 	} {
-		w := workload{name: "it", time: metric{series: "time_s", figure: most, scale: 1}, unmodelled: c.unmodelled}
+		w := workload{name: "it", time: metric{series: "time_s", figure: most, scale: 1}, rough: c.rough}
 		v := validation{list: []workload{w}, nets: []string{c.net}}
 		v.runs = map[pairing][]measure.Run{{"it", realNet}: took(10), {"it", c.net}: c.runs}
 		text, missed := v.section()
-		if !strings.Contains(text, "| "+c.cell+" | "+c.unmodelled+" |") || (missed != nil) != c.missed {
+		if !strings.Contains(text, "| "+c.cell+" | "+c.rough+" |") || (missed != nil) != c.missed {
 			t.Errorf("%s: want %s and missed %v, got %v:\n%s", c.net, c.cell, c.missed, missed, text)
 		}
 	}

@@ -127,9 +127,16 @@ func (r *Recorder) Summarize(name string) Summary {
 		s.Mean += p.Value / float64(len(points))
 	}
 	slices.Sort(values)
-	at := func(share float64) float64 { return values[min(len(values)-1, int(share*float64(len(values))))] }
-	s.Min, s.P50, s.P90, s.P99, s.Max = values[0], at(0.5), at(0.9), at(0.99), values[len(values)-1]
+	s.Min, s.Max = values[0], values[len(values)-1]
+	s.P50, s.P90, s.P99 = Quantile(values, 0.5), Quantile(values, 0.9), Quantile(values, 0.99)
 	return s
+}
+
+// Quantile interpolates between sorted values, of which there must be one, as R and NumPy do by default.
+func Quantile(sorted []float64, share float64) float64 {
+	rank, weight := math.Modf(share * float64(len(sorted)-1))
+	low, high := sorted[int(rank)], sorted[min(int(rank)+1, len(sorted)-1)]
+	return min(max(low*(1-weight)+high*weight, low), high) // rounding must not leave the interval
 }
 
 // Summaries returns the statistics of every series.

@@ -15,7 +15,7 @@ func TestSummary(t *testing.T) {
 		r.Add("time_s", time.Duration(99-i)*time.Second, i, float64(i+1))
 	}
 	s := r.Summarize("time_s")
-	if s.Count != 100 || s.Min != 1 || s.P50 != 51 || s.P99 != 100 || s.Max != 100 || s.Mean < 50.4 || s.Mean > 50.6 {
+	if s.Count != 100 || s.Min != 1 || s.P50 != 50.5 || float32(s.P99) != 99.01 || s.Max != 100 || s.Mean < 50.4 || s.Mean > 50.6 {
 		t.Errorf("got %+v", s)
 	}
 	if p := r.Points("time_s"); p[0].Peer != 99 || p[99].Peer != 0 {

@@ -40,6 +40,7 @@ type Run struct {
 	Floor    string            `json:"floor,omitempty"`  // if not that of whole nodes
 	LimitS   float64           `json:"limit_s,omitempty"`
 	Net      string            `json:"net,omitempty"`      // the simulated network
+	Model    int               `json:"model,omitempty"`    // the revision of that network
 	Procs    bool              `json:"procs,omitempty"`    // peers were processes
 	Real     bool              `json:"real,omitempty"`     // real time, so latencies include the machine's
 	Exact    bool              `json:"exact,omitempty"`    // deterministic, with the patched runtime
@@ -64,6 +65,8 @@ type Run struct {
 	Graphs   []Graph           `json:"graphs,omitempty"`
 	// Messages counts the messages that peers have sent in the known protocols.
 	Messages []wiretap.Count `json:"messages,omitempty"`
+	// Traffic is nil for a run without links, and for one of release 0.5.0 or earlier.
+	Traffic *Totals `json:"traffic,omitempty"`
 	// Hash covers all delivered traffic and its timing. Identical deterministic runs have the same one.
 	Hash string `json:"hash,omitempty"`
 }

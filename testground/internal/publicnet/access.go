@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/pnet"
 	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
@@ -71,8 +73,10 @@ func (a *Access) Listen() []ma.Multiaddr {
 // Option gives a host its transport and its DNS.
 func (a *Access) Option(nic *fabric.NIC) libp2p.Option {
 	resolver, _ := madns.NewResolver(madns.WithDefaultResolver(dns{})) // this option cannot fail
-	open := func(id peer.ID, key crypto.PrivKey, r network.ResourceManager) transport.Transport {
-		return &wire{nic.NewTransport(id, key, r), a}
+	open := func(id peer.ID, key crypto.PrivKey, r network.ResourceManager, g connmgr.ConnectionGater, psk pnet.PSK) transport.Transport {
+		t := nic.NewTransport(id, key, r)
+		t.Guard(g, psk)
+		return &wire{t, a}
 	}
 	return libp2p.ChainOptions(libp2p.Transport(open), libp2p.MultiaddrResolver(swarm.ResolverFromMaDNS{Resolver: resolver}))
 }

@@ -17,6 +17,8 @@ type Curves struct {
 	Labels []string
 	Notes  []string // below the panels
 	Panels []Panel
+	// Unordered means that nothing lies between the values of X, so no line joins their points.
+	Unordered bool
 }
 
 // Panel is one figure: a line for each label.
@@ -94,7 +96,9 @@ func (panel Panel) draw(c *canvas, all Curves) {
 			continue
 		}
 		p.add(slices.SortedFunc(slices.Values(line), func(a, b Point) int { return cmp.Compare(a.X, b.X) }), func(c *canvas, at []Point) {
-			c.path(lineStyle(i), at...)
+			if !all.Unordered {
+				c.path(lineStyle(i), at...)
+			}
 			for _, dot := range at {
 				c.circle(series(i).fill(), dot, dotRadius)
 			}

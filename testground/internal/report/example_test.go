@@ -20,5 +20,5 @@ func ExampleWriteComparison() {
 	}
 	// Output:
 	// series       before p50  before p99  after p50  after p99  p50 differs  p99 differs
-	// find_time_s         0.7        1.19        0.6       1.09      −14.3 %       −8.4 %
+	// find_time_s       0.695        1.18      0.595       1.08      −14.4 %       −8.5 %
 }

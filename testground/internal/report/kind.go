@@ -25,26 +25,31 @@ const (
 	countsMax  = 24 // different whole numbers in a histogram
 )
 
-// kindOf guesses the shape of a series from its name and its points, so that the report can choose a plot for it.
+// kindOf guesses the shape of a series from its unit and its points, so that the report can choose a plot for it.
 func kindOf(name string, points []measure.Point) kind {
 	times := make(map[int64]bool)
 	whole := make(map[float64]bool)
-	allWhole, peers := true, false
+	peers := make(map[int]bool)
+	allWhole := true
 	for _, p := range points {
 		times[int64(p.At)] = true
-		peers = peers || p.Peer >= 0
+		if p.Peer >= 0 {
+			peers[p.Peer] = true
+		}
 		allWhole = allWhole && p.Value == math.Trunc(p.Value)
 		if allWhole && len(whole) <= countsMax {
 			whole[p.Value] = true
 		}
 	}
-	timed := strings.HasSuffix(name, "_time_s") || strings.HasSuffix(name, "_s")
+
+	timed := strings.HasSuffix(name, "_s")
+	together := len(times)*max(2, len(peers)/4) <= len(points)
 	switch {
 	case len(points) < 2:
 		return single
-	case !peers:
+	case len(peers) == 0 && len(times) == len(points): // a line has one value for each moment
 		return network
-	case !timed && len(times) >= samplesMin && len(times)*2 <= len(points) && !(name == "hops"):
+	case !timed && len(times) >= samplesMin && len(peers) > 0 && together:
 		return sampled
 	case !timed && allWhole && len(whole) <= countsMax:
 		return counts
@@ -53,14 +58,18 @@ func kindOf(name string, points []measure.Point) kind {
 	}
 }
 
-// kindsOf tells the kind of every series of the runs; the first run that has it
-// decides.
+// kindsOf tells the kind of every series of the runs; a distribution can show
+// runs that disagree.
 func kindsOf(runs []Run) map[string]kind {
 	kinds := make(map[string]kind)
 	for _, r := range runs {
 		for _, name := range r.Values.Names() {
-			if k, known := kinds[name]; !known || k == single {
-				kinds[name] = kindOf(name, r.Values.Points(name))
+			own := kindOf(name, r.Values.Points(name))
+			switch k, known := kinds[name]; {
+			case !known || k == single:
+				kinds[name] = own
+			case own != k && own != single:
+				kinds[name] = events
 			}
 		}
 	}

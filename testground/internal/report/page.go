@@ -19,6 +19,8 @@ type page struct {
 	Figures    []figure
 	Table      table
 	Messages   table
+	Bytes      table
+	PeerBytes  table
 	Side       bool // several runs, side by side
 }
 
@@ -36,8 +38,9 @@ type fact struct{ Name, Value string }
 
 // table has a row for each series.
 type table struct {
-	Head []string
-	Rows [][]string
+	Head  []string
+	Rows  [][]string
+	Notes []string // what it leaves out
 }
 
 // newPage returns the data for the template of the HTML report: a summary of one run, or several side by side.
@@ -63,6 +66,8 @@ func newPage(runs []Run) (page, error) {
 		p.Runs = append(p.Runs, v)
 	}
 	p.Messages = messageTable(runs)
+	p.Messages.Notes = notes(runs, measure.Totals.MessagesNote)
+	p.Bytes, p.PeerBytes = bytesTable(runs), peerBytesTable(runs)
 	if p.Side {
 		p.Table = compareTable(runs)
 	} else {

@@ -27,6 +27,8 @@ type Run struct {
 	Label  string // short; where several runs are shown
 	Doc    string // of the scenario
 	Values *measure.Recorder
+	// Log and Timeline are the names of its files, if it has them.
+	Log, Timeline string
 }
 
 var (

@@ -63,7 +63,7 @@ func drawBand(name string, runs []Run) figure {
 		for _, c := range columns(r.Values.Points(name)) {
 			values, at := valuesOf(c), c[len(c)-1].At.Seconds()/unitOfTime.seconds
 			quantile := func(share float64) Point {
-				return Point{X: at, Y: values[min(len(values)-1, int(share*float64(len(values))))]}
+				return Point{X: at, Y: measure.Quantile(values, share)}
 			}
 			low, middle, high = append(low, quantile(0.1)), append(middle, quantile(0.5)), append(high, quantile(0.9))
 		}

@@ -24,6 +24,7 @@ import (
 type Batch struct {
 	AtOnce int
 	Keep   string // folder of finished runs, which are not repeated; none if empty
+	Logs   string // folder for the runs' journals, unless Keep or the job names one
 	Force  bool   // skips the check of available memory
 }
 
@@ -47,7 +48,7 @@ func (c CLI) RunAll(ctx context.Context, jobs []Job, b Batch, done func(i int, r
 	}
 
 	var mu sync.Mutex // guards done and the following
-	finished, foreign := 0, 0
+	finished, reused, foreign := 0, 0, 0
 	var tasks errgroup.Group
 	tasks.SetLimit(b.AtOnce)
 	for i, j := range jobs {
@@ -58,6 +59,9 @@ func (c CLI) RunAll(ctx context.Context, jobs []Job, b Batch, done func(i int, r
 			run, found := kept.load(j)
 			trace := ""
 			if !found {
+				if dir := cmp.Or(b.Keep, b.Logs); dir != "" && j.folder == "" {
+					j.folder = runCache{dir: dir}.folder(j)
+				}
 				run, trace = c.Supervised(ctx, j, &Progress{})
 				err = kept.save(j, run.Run)
 			}
@@ -67,15 +71,25 @@ func (c CLI) RunAll(ctx context.Context, jobs []Job, b Batch, done func(i int, r
 			if run.Result != measure.Interrupted {
 				finished++
 			}
+			if found {
+				reused++
+			}
 			if found && run.Versions[buildVersion] != kept.build {
 				foreign++
 			}
 			done(i, run, trace)
+			c.tellEvidence(j, run)
+			if finished == 1 {
+				c.tellMemory(j, run.PeakMB)
+			}
 			return err
 		})
 	}
 
 	err = tasks.Wait()
+	if reused > 0 && jobs[0].evidence.wanted() {
+		fmt.Fprintf(c.Errs, "warning: -logs and -trace do not apply to the %d runs that were kept; replay those\n", reused)
+	}
 	if foreign > 0 {
 		fmt.Fprintf(c.Errs, "warning: %d of %d runs were kept from another build of this program; delete %s to repeat them\n", foreign, len(jobs), b.Keep)
 	}
@@ -83,6 +97,16 @@ func (c CLI) RunAll(ctx context.Context, jobs []Job, b Batch, done func(i int, r
 		err = errors.Join(err, fmt.Errorf("%d of %d runs finished", finished, len(jobs)))
 	}
 	return err
+}
+
+// shrink drops the large parts of a run, of which a batch may have very many.
+func shrink(run *report.Run) {
+	run.Values, run.Graphs = nil, nil
+	if run.Traffic != nil {
+		sums := *run.Traffic
+		sums.Peers = nil
+		run.Traffic = &sums
+	}
 }
 
 // admitAll refuses a batch before its first run if any of its jobs cannot be run.
@@ -129,23 +153,34 @@ type runCache struct {
 
 const buildVersion = "build"
 
-func (s runCache) file(j Job) string {
+func (s runCache) file(j Job) string { return s.folder(j) + ".json" }
+
+// folder returns the place of a run's journal.
+func (s runCache) folder(j Job) string {
 	sum := sha256.Sum256([]byte(strings.Join(j.CacheKey(), "\x00") + checksum(j.Values["latency"])))
-	return filepath.Join(s.dir, fmt.Sprintf("%s-seed-%d-%x.json", j.Scenario.Name, j.Seed, sum[:8]))
+	return filepath.Join(s.dir, fmt.Sprintf("%s-seed-%d-%x", j.Scenario.Name, j.Seed, sum[:8]))
 }
 
+// load returns a kept run, unless a default of its parameters has changed since.
 func (s runCache) load(j Job) (report.Run, bool) {
 	if s.dir == "" {
 		return report.Run{}, false
 	}
 	run, _, err := measure.LoadRun(s.file(j))
-	return report.Run{Run: run}, err == nil
+	if err != nil || len(j.differingParams(run)) > 0 {
+		return report.Run{}, false
+	}
+	log, timeline := journalIn(s.folder(j))
+	return report.Run{Run: run, Log: log, Timeline: timeline}, true
 }
 
 // save stores failed runs too, because repeating only those would hide rare failures.
 func (s runCache) save(j Job, run measure.Run) error {
-	if s.dir == "" || run.Result == measure.Interrupted {
+	if s.dir == "" {
 		return nil
+	}
+	if run.Result == measure.Interrupted {
+		return os.RemoveAll(s.folder(j))
 	}
 	run.Versions[buildVersion], run.Graphs = s.build, nil
 	return measure.WriteFile(s.file(j), func(w io.Writer) error { return measure.WriteJSON(w, run) })

@@ -135,7 +135,7 @@ func dumpOnQuit(to io.Writer) (stop func()) {
 
 // run executes the job, inside the bubble if its time is virtual.
 func (j Job) run(ctx context.Context, g *watchdog, tell *eventWriter) {
-	r, closeNet, err := j.stage(tell, sim.Config{Pulse: g.pulse})
+	r, closeNet, err := j.stage(tell, j.evidence.configure(sim.Config{Pulse: g.pulse}, tell))
 	if err != nil {
 		tell.event(event{End: true, Error: err.Error()})
 		return
@@ -149,10 +149,12 @@ func (j Job) run(ctx context.Context, g *watchdog, tell *eventWriter) {
 	watching, stop := context.WithCancel(ctx)
 	var tasks sync.WaitGroup
 	w := watch{net: net, run: r, tell: tell}
-	tasks.Go(func() { w.loop(watching) })
+	sampled := newSampler(w)
+	tasks.Go(func() { w.loop(watching, sampled) })
 
 	err = j.play(ctx, g, r)
 	at := net.Age()
+	j.evidence.logs.warn(r)
 	if len(r.Measure.Graphs()) < 2 {
 		r.Measure.AddGraph(graphOf(net, "at the end"))
 	}
@@ -160,8 +162,9 @@ func (j Job) run(ctx context.Context, g *watchdog, tell *eventWriter) {
 	err = errors.Join(err, shutDown(g, closeNet))
 	stop()
 	tasks.Wait()
+	sampled.finish(net.Age())
 	j.linger()
-	tell.event(ending(event{At: at, Messages: net.Messages(), Hash: hashOf(net)}, errors.Join(err, r.Measure.Err())))
+	tell.event(ending(event{At: at, Messages: net.Messages(), Traffic: sampled.totals(), Hash: hashOf(net)}, errors.Join(err, r.Measure.Err())))
 }
 
 func (j Job) timeMax() time.Duration { return cmp.Or(j.limit, j.Scenario.TimeMax) }
@@ -242,11 +245,10 @@ type watch struct {
 	tell *eventWriter
 }
 
-func (w watch) loop(ctx context.Context) {
+func (w watch) loop(ctx context.Context, sampled *sampler) {
 	tick := time.NewTicker(tickTime)
 	defer tick.Stop()
 	told, upSince, pictured := time.Duration(0), time.Duration(-1), false
-	sampled := newSampler(w)
 	for notify.Wait(ctx, tick.C) {
 		at, up := w.net.Age(), len(w.net.Up())
 		// Nine in ten peers suffice, because some scenarios never start the rest.

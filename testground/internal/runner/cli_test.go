@@ -235,7 +235,7 @@ func TestTerminal(t *testing.T) {
 	p.tick(31*time.Second, 9) // too soon to be drawn
 	p.log(32*time.Second, "half way")
 	p.done()
-	want := "\r\x1b[K30 s simulated in 10 s (3.0×), 8 of 9 peers running, 0 values\r\x1b[K    32.0s  half way (10.0 s of real time)\n"
+	want := "\r\x1b[K30 s simulated in 10 s (3.0×), 8 of 9 peers running, 0 values\r\x1b[K    32.000s  half way (10.0 s of real time)\n"
 	if out.String() != want {
 		t.Errorf("got %q", out.String())
 	}

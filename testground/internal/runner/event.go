@@ -18,6 +18,8 @@ import (
 // A run reports to its parent line by line, as things happen:
 //
 //	v NANOSECONDS PEER VALUE SERIES     a value
+//	l TEXT                              a line of a peer's log
+//	t JSON                              an event of the timeline
 //	{"at":…, "text":…}                  anything else, as an event in JSON
 //
 // Every line is a single write, so that a process that dies loses no event. The scenario prints to the same pipe,
@@ -39,6 +41,9 @@ type event struct {
 	Hash  string         `json:"hash,omitempty"`
 	// Messages counts all messages sent so far.
 	Messages []wiretap.Count `json:"messages,omitempty"`
+	Traffic  *measure.Totals `json:"traffic,omitempty"`
+
+	peerLog, timeline []byte // valid until the next event
 }
 
 // lineMax is the longest line that is read. It leaves room for a graph with many connections.
@@ -70,14 +75,22 @@ func (t *eventWriter) Graph(g measure.Graph) { t.event(event{Graph: &g}) }
 // Bound reports a bound.
 func (t *eventWriter) Bound(b measure.Bound) { t.event(event{Bound: &b}) }
 
+// log and mark make an eventWriter a witness.
+func (t *eventWriter) log(line []byte)   { t.line("l ", line) }
+func (t *eventWriter) mark(event []byte) { t.line("t ", event) }
+
 func (t *eventWriter) event(e event) {
 	b, err := json.Marshal(e)
 	if err != nil {
 		b = fmt.Appendf(nil, `{"text":%q}`, err.Error())
 	}
+	t.line("", b)
+}
+
+func (t *eventWriter) line(kind string, text []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.to.Write(fmt.Appendf(nil, "%s%s\n", eventPrefix, b)) // see Value
+	t.to.Write(fmt.Appendf(nil, "%s%s%s\n", eventPrefix, kind, text)) // see Value
 }
 
 // hear reads an eventWriter's output to its end. Lines that the scenario printed go to other.
@@ -91,6 +104,10 @@ func hear(from io.Reader, value func(name string, p measure.Point), tell func(ev
 		var e event
 		if line, marked := bytes.CutPrefix(lines.Bytes(), []byte(eventPrefix)); !marked {
 			printed.Write(line)
+		} else if text, ok := bytes.CutPrefix(line, []byte("l ")); ok {
+			tell(event{peerLog: text})
+		} else if text, ok := bytes.CutPrefix(line, []byte("t ")); ok {
+			tell(event{timeline: text})
 		} else if name, p, ok := parseValue(string(line)); ok {
 			value(name, p)
 		} else if err := json.Unmarshal(line, &e); err == nil {

@@ -33,6 +33,8 @@ type Job struct {
 	daemon   string        // the daemons' executable; p2pnode of this module if empty
 	dir      string        // folder of the daemons' repos; set only in a run's process
 	profile  string        // file for a CPU profile of the run's process; none if empty
+	evidence evidence
+	folder   string // for the run's journal; a temporary one if empty
 
 	Exact    bool   // deterministic, with the patched runtime
 	schedule uint64 // seed of the goroutine schedule, if not 0; needs Exact
@@ -40,7 +42,7 @@ type Job struct {
 
 // Args returns the job's command line, without the command. Flags at their zero value are left out. The run's process
 // parses it.
-func (j Job) Args() []string { return j.args(sim.DefaultMedium) }
+func (j Job) Args() []string { return append(j.args(sim.DefaultMedium), j.evidence.args()...) }
 
 // CacheKey identifies the job among kept runs. It is the same in every release, whatever the default network is.
 func (j Job) CacheKey() []string {
@@ -137,6 +139,7 @@ func (j *Job) flags(set *flag.FlagSet) {
 		set.StringVar(&j.daemon, "daemon", "", "with -procs: the daemon's executable `file` (default: built from this module)")
 	}
 	set.StringVar(&j.profile, "cpuprofile", "", "write a CPU profile, labelled by peer, to this `file`")
+	j.evidence.flags(set)
 	set.BoolVar(&j.Exact, "det", false, "make the run deterministic, with a patched Go runtime")
 	set.Uint64Var(&j.schedule, "schedule", 0, "with -det: `seed` of the goroutine schedule")
 	set.Func("set", "parameter as `name=value`; may be repeated", func(text string) error {
@@ -190,6 +193,10 @@ func (j Job) Check() error {
 		return Usagef("-stall: %v, want at least 1s", j.stall)
 	case j.schedule != 0 && !j.Exact:
 		return Usagef("-schedule needs -det")
+	case j.evidence.wanted() && (j.procs || j.onMachines()):
+		return Usagef("-logs and -trace need simulated peers, not -procs or -floor machine")
+	case j.evidence.trace && j.medium() == sim.NameQUIC:
+		return Usagef("-trace cannot read the encrypted streams of -net quic")
 	case j.real && j.Exact:
 		return Usagef("-real and -det: a run in real time cannot be deterministic")
 	}
@@ -228,7 +235,40 @@ func (c CLI) jobOf(run measure.Run) (Job, error) {
 		j.Net = sim.NameMem // whatever the default is now
 	}
 	maps.Copy(j.Values, run.Set)
+	maps.Copy(j.Values, j.differingParams(run))
 	return j, j.Check()
+}
+
+// differingParams returns the parameters of a saved run that the job would not have, as after a change of a default.
+func (j Job) differingParams(run measure.Run) map[string]string {
+	now, saved := j.params(), maps.Clone(run.Params)
+	maps.DeleteFunc(saved, func(name, was string) bool {
+		is, declared := now[name]
+		return declared && is == was
+	})
+	return saved
+}
+
+// params returns the values of all the job's parameters.
+func (j Job) params() map[string]string {
+	declared := j.Scenario.AllParams()
+	if j.onMachines() { // they have their own parameters for links
+		declared = j.Scenario.Params
+	}
+	all := make(map[string]string)
+	for _, p := range declared {
+		all[p.Name] = p.Default
+	}
+	maps.Copy(all, j.Values)
+	return all
+}
+
+// model returns the revision of the job's simulated network.
+func (j Job) model() int {
+	if j.procs || j.onMachines() {
+		return 0
+	}
+	return sim.Revision(j.medium())
 }
 
 // Record returns the job's run.json, without results.
@@ -236,12 +276,10 @@ func (j Job) Record() measure.Run {
 	run := measure.Run{
 		Scenario: j.Scenario.Name, Peers: j.Peers, Seed: j.Seed, Set: j.Values, LimitS: j.limit.Seconds(),
 		Net: j.medium(), Real: j.real, Procs: j.procs, Exact: j.Exact, Schedule: j.schedule, Command: j.String(), Versions: Versions(),
-	}
-	if r, err := scenario.NewRun(j.Scenario, nil, j.Peers, j.Values); err == nil {
-		run.Params = r.Values()
+		Params: j.params(), Model: j.model(),
 	}
 	if j.onMachines() {
-		j.recordMachines(&run)
+		run.Floor, run.Net, run.Exact = j.floor, "", true
 	}
 	return run
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/internal/machine"
-	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 )
 
@@ -99,14 +98,6 @@ func (j Job) checkMachines() error {
 		return usageError{err}
 	}
 	return nil
-}
-
-// recordMachines completes the record of a run of machines.
-func (j Job) recordMachines(run *measure.Run) {
-	run.Floor, run.Net, run.Exact = j.floor, "", true
-	if params, err := j.machine.Values(j.Values); err == nil {
-		run.Params = params
-	}
 }
 
 // runMachines runs a job of -floor machine.

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	// (golang/go#78156): this holds for the runs that tests start too.
 	os.Setenv("GOMAXPROCS", "1")
 	if len(os.Args) < 3 {
-		os.Exit(m.Run())
+		os.Exit(runTidily(m))
 	}
 	switch os.Args[1] {
 	case ChildCommand:
@@ -47,8 +47,16 @@ func TestMain(m *testing.M) {
 			},
 		}}, nil, nil)
 	default:
-		os.Exit(m.Run())
+		os.Exit(runTidily(m))
 	}
+}
+
+// runTidily runs the tests, and removes the logs that their failed runs leave.
+func runTidily(m *testing.M) int {
+	dir := must.Get(os.MkdirTemp("", ""))
+	defer os.RemoveAll(dir)
+	os.Setenv("TMPDIR", dir)
+	return m.Run()
 }
 
 // broken is a job that ends in one of the ways in which none should.
@@ -111,7 +119,7 @@ func broken(name string) Job {
 // ownSeries leaves out the samples that every run takes.
 func ownSeries(values *measure.Recorder) []string {
 	return slices.DeleteFunc(values.Names(), func(name string) bool {
-		return strings.HasPrefix(name, "peer_") || strings.HasPrefix(name, ofProcess)
+		return measure.OfSimulator(name)
 	})
 }
 

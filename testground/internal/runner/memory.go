@@ -47,11 +47,16 @@ func (j Job) EstimateMB() float64 {
 
 // nodesMB estimates the memory of complete nodes, with the collector at gcPercentMax.
 func (j Job) nodesMB() float64 {
-	// Scenarios declare no memory needs, so these are inferred from well-known parameter names.
-	conns, limit, heldMB, n := connsFew, math.MaxInt, 0.0, float64(j.Peers)
+	// The needs of a built-in scenario follow from the names of its parameters. A user's declares them.
+	params := j.Scenario.Params
+	if j.Scenario.Foreign {
+		params = nil
+	}
+
+	conns, limit, heldMB, n := connsFew, math.MaxInt, j.Scenario.PeerMB, float64(j.Peers)
 	perConnMB := connMB
 	burst := 0.0 // connections that are too young for any limit
-	for _, p := range j.Scenario.AllParams() {
+	for _, p := range params {
 		v := p.Default
 		if given, ok := j.Values[p.Name]; ok {
 			v = given
@@ -116,6 +121,16 @@ func (j Job) checkMemory(peakMB float64) error {
 	return nil
 }
 
+// tellMemory says how to correct an estimate that a user's scenario has exceeded by half.
+func (c CLI) tellMemory(j Job, peakMB float64) {
+	estimate := j.EstimateMB()
+	if !j.Scenario.Foreign || peakMB <= 1.5*estimate {
+		return
+	}
+	each := j.Scenario.PeerMB + (peakMB-estimate)/float64(j.Peers)
+	fmt.Fprintf(c.Errs, "the run took %.0f MB, not %.0f; a Scenario.PeerMB of %.0f corrects the estimate\n", peakMB, estimate, math.Ceil(each))
+}
+
 // Admit prints a job's estimated memory, and refuses the job if less is available.
 func (c CLI) Admit(j Job, o Outputs, atOnce int) error {
 	available := AvailableMB()
@@ -128,6 +143,9 @@ func (c CLI) Admit(j Job, o Outputs, atOnce int) error {
 	text := fmt.Sprintf("%s, %d peers: about %.0f MB", j.Scenario.Name, j.Peers, j.EstimateMB()*float64(atOnce))
 	if available < unlimited {
 		text += fmt.Sprintf(" of %.0f MB available", available)
+	}
+	if j.Scenario.Foreign && j.Scenario.PeerMB == 0 {
+		text += ", without the scenario's own data"
 	}
 	fmt.Fprintln(c.Errs, text)
 	return nil

@@ -87,7 +87,7 @@ func gone(t *testing.T, dir string) {
 func TestProcsRefuse(t *testing.T) {
 	c := newConsole(t, ChildCommand)
 	for _, tt := range []struct{ args, says string }{
-		{"editors -procs", "more than the control API offers; daemons can run bootstrap, catch-up, churn, flash-crowd"},
+		{"editors -procs", "more than the control API offers; daemons can run bootstrap, catch-up, chatter, churn, flash-crowd"},
 		{"bootstrap -procs -det", "-procs and -det"},
 		{"bootstrap -procs -net quic", "the kernel's network"},
 		{"bootstrap -daemon x", "-daemon needs -procs"},

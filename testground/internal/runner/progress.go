@@ -23,6 +23,7 @@ type Progress struct {
 	terminal bool
 	peers    int
 	began    time.Time
+	journal  *journal // gets the lines too; may be nil
 
 	drawn  time.Time
 	values int
@@ -61,18 +62,22 @@ func (p *Progress) tick(at time.Duration, up int) {
 
 // log prints a scenario's message.
 func (p *Progress) log(at time.Duration, text string) {
-	p.note(fmt.Sprintf("%8.1fs  %s (%.1f s of real time)", at.Seconds(), text, time.Since(p.began).Seconds()))
+	p.note(fmt.Sprintf("%s%s (%.1f s of real time)", stamp(at), text, time.Since(p.began).Seconds()))
 }
 
 // note writes a line of its own.
 func (p *Progress) note(text string) {
+	text = strings.TrimRight(text, "\n")
+	if p.journal != nil {
+		p.journal.log([]byte(text))
+	}
 	if p.to == nil {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done()
-	fmt.Fprintln(p.to, strings.TrimRight(text, "\n"))
+	fmt.Fprintln(p.to, text)
 }
 
 // done erases the progress line.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
@@ -48,7 +47,7 @@ func (c CLI) same(runs []report.Run) error {
 
 // ofNetwork drops the series about the process, which depend on the machine.
 func ofNetwork(all []measure.Summary) []measure.Summary {
-	return slices.DeleteFunc(slices.Clone(all), func(s measure.Summary) bool { return strings.HasPrefix(s.Name, ofProcess) })
+	return slices.DeleteFunc(slices.Clone(all), func(s measure.Summary) bool { return measure.OfProcess(s.Name) })
 }
 
 // alike returns an error for each series in which two runs differ by more than the tolerance.

@@ -5,7 +5,9 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
@@ -16,8 +18,10 @@ import (
 // replay repeats a saved run.
 func (c CLI) replay(ctx context.Context, args []string) error {
 	var o Outputs
+	var wanted evidence
 	set := flag.NewFlagSet("replay", flag.ContinueOnError)
 	o.Flags(set)
+	wanted.flags(set)
 	rest, err := c.Parse(set, args)
 	switch {
 	case err != nil:
@@ -33,14 +37,33 @@ func (c CLI) replay(ctx context.Context, args []string) error {
 	if err != nil {
 		return Usagef("replay %s: %w", rest[0], err)
 	}
+	j.evidence = wanted
 	fmt.Fprintln(c.Errs, j)
+	c.tellChanges(run, j)
+	return c.runOne(ctx, j, o)
+}
+
+// tellChanges names all that may keep a job from repeating a saved run.
+func (c CLI) tellChanges(run measure.Run, j Job) {
+	if run.Model != j.model() {
+		fmt.Fprintf(c.Errs, "the model of -net %s was revision %d and is now %d, so the figures will differ\n", j.medium(), run.Model, j.model())
+	}
+
+	params := j.params()
+	for _, name := range slices.Sorted(maps.Keys(params)) {
+		if _, saved := run.Params[name]; !saved {
+			fmt.Fprintf(c.Errs, "the parameter %s was not saved, and is now %q\n", name, params[name])
+		}
+	}
+
 	now := c.versions(j)
-	for name, was := range run.Versions {
-		if now[name] != was && name != buildVersion {
+	either := maps.Clone(now)
+	maps.Copy(either, run.Versions)
+	for _, name := range slices.Sorted(maps.Keys(either)) {
+		if was := run.Versions[name]; now[name] != was && name != buildVersion {
 			fmt.Fprintf(c.Errs, "%s was %q and is now %q\n", name, was, now[name])
 		}
 	}
-	return c.runOne(ctx, j, o)
 }
 
 // compare shows saved runs side by side.
@@ -67,10 +90,15 @@ func (c CLI) compare(_ context.Context, args []string) error {
 			labels[i], run.Scenario, run.Peers, run.Seed, run.Result, run.TimeS, run.WallS, run.CPUS, run.PeakMB)
 		if net, first := cmp.Or(run.Net, sim.NameMem), cmp.Or(runs[0].Net, sim.NameMem); net != first {
 			fmt.Fprintf(c.Errs, "warning: %s ran on -net %s, and %s on -net %s\n", labels[i], net, labels[0], first)
+		} else if run.Model != runs[0].Model {
+			fmt.Fprintf(c.Errs, "warning: %s and %s ran on different models of the network\n", labels[i], labels[0])
 		}
 	}
 	fmt.Fprintln(c.Out)
 	if err := report.WriteComparison(c.Out, runs...); err != nil {
+		return err
+	}
+	if err := report.WriteBytes(c.Out, runs...); err != nil {
 		return err
 	}
 	if page != "" {

@@ -19,13 +19,13 @@ import (
 
 // Outputs say where a run is saved.
 type Outputs struct {
-	Dir    string // run.json, series.csv and trace.txt; none if empty
+	Dir    string // run.json, series.csv, trace.txt and the journal; none if empty
 	report string // HTML; none if empty
 	Force  bool   // skips the check of available memory
 }
 
 func (o *Outputs) Flags(set *flag.FlagSet) {
-	set.StringVar(&o.Dir, "out", "", "save run.json and series.csv in this `folder`")
+	set.StringVar(&o.Dir, "out", "", "save run.json, series.csv and log.txt in this `folder`")
 	set.StringVar(&o.report, "report", "", "write an HTML report to this `file`")
 	set.BoolVar(&o.Force, "force", false, "run even if memory may run out")
 }
@@ -118,6 +118,7 @@ func (c CLI) runOne(ctx context.Context, j Job, o Outputs) error {
 	if j.real {
 		fmt.Fprintln(c.Errs, "running in real time: latencies include this machine's, and grow with its load")
 	}
+	j.folder = o.Dir
 	run, trace := c.Supervised(ctx, j, c.progress(j))
 	// Save before printing: a write to a closed pipe ends this process.
 	kept := o.Keep(run, trace)
@@ -129,12 +130,35 @@ func (c CLI) runOne(ctx context.Context, j Job, o Outputs) error {
 		fmt.Fprintf(c.Out, "values left out, as NaN, infinite or beyond the first %d: %d\n", measure.ValuesMax, run.Dropped)
 	}
 	fmt.Fprintln(c.Out)
-	err = errors.Join(err, run.Values.WriteBounds(c.Out))
+	err = errors.Join(err, run.Values.WriteBounds(c.Out), report.WriteBytes(c.Out, run))
 	c.messages(run.Messages)
+	if t := run.Traffic; t != nil && len(t.Uncounted) > 0 {
+		fmt.Fprintln(c.Out, t.MessagesNote())
+	}
+	c.tellEvidence(j, run)
+	c.tellMemory(j, run.PeakMB)
 	if run.Exact && run.Hash != "" {
 		fmt.Fprintln(c.Out, "\nhash", run.Hash)
 	}
 	return errors.Join(Failure(run), err, kept)
+}
+
+// tellEvidence names the files that the user has asked for.
+func (c CLI) tellEvidence(j Job, run report.Run) {
+	if j.evidence.wanted() {
+		fmt.Fprint(c.Errs, files(run))
+	}
+}
+
+// files has a line for each file of a run's journal.
+func files(run report.Run) (text string) {
+	if run.Log != "" {
+		text += "log: " + run.Log + "\n"
+	}
+	if run.Timeline != "" {
+		text += "trace for Perfetto: " + run.Timeline + "\n"
+	}
+	return text
 }
 
 // messages prints the message counts, one line per protocol.
@@ -164,9 +188,9 @@ func Failure(run report.Run) error {
 		if run.Peer != "" {
 			who = run.Peer
 		}
-		return fmt.Errorf("%s, after %.0f s of simulated time: %s\n%s\nto repeat: %s", who, run.TimeS, run.Error, run.Trace, run.Command)
+		return fmt.Errorf("%s, after %.0f s of simulated time: %s\n%s\n%sto repeat: %s", who, run.TimeS, run.Error, run.Trace, files(run), run.Command)
 	default:
-		return fmt.Errorf("%s\n%sto repeat: %s", run.Error, run.Trace, run.Command)
+		return fmt.Errorf("%s\n%s%sto repeat: %s", run.Error, run.Trace, files(run), run.Command)
 	}
 }
 

@@ -93,6 +93,9 @@ func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, atOnce int, 
 	jobs := make([]Job, len(all))
 	for i, v := range all {
 		jobs[i] = v.Job
+		if o.Dir != "" {
+			jobs[i].folder = filepath.Join(o.Dir, strings.ReplaceAll(v.label, " ", "-"))
+		}
 	}
 
 	runs := make([]report.Run, len(all)) // without their values: there may be very many
@@ -102,10 +105,7 @@ func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, atOnce int, 
 	err := c.RunAll(ctx, jobs, Batch{AtOnce: atOnce, Force: o.Force}, func(i int, run report.Run, trace string) {
 		made++
 		run.Label = all[i].label
-		one := Outputs{}
-		if o.Dir != "" {
-			one.Dir = filepath.Join(o.Dir, strings.ReplaceAll(run.Label, " ", "-"))
-		}
+		one := Outputs{Dir: jobs[i].folder}
 		if err := errors.Join(Failure(run), one.Keep(run, trace)); err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", run.Label, err))
 		}
@@ -113,7 +113,7 @@ func (c CLI) runMany(ctx context.Context, all []variant, o Outputs, atOnce int, 
 		if o.report != "" {
 			shown = choose(shown, run)
 		}
-		run.Values, run.Graphs = nil, nil
+		shrink(&run)
 		runs[i] = run
 	})
 

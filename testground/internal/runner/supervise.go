@@ -32,13 +32,41 @@ var (
 func (c CLI) Supervised(ctx context.Context, j Job, show *Progress) (run report.Run, trace string) {
 	run = report.Run{Run: j.Record(), Doc: j.Scenario.Doc, Values: measure.New()}
 	run.Versions = c.versions(j)
+	journal, err := openJournal(j.folder, j.evidence.trace)
+	if err != nil {
+		run.Result, run.Error = measure.Failed, err.Error()
+		return run, ""
+	}
+
+	show.journal = journal
+	trace = c.supervise(ctx, j, &run, show)
+	outcome := strings.TrimSpace(run.Result + "\n" + run.Error + "\n" + run.Trace)
+	if err := journal.close(outcome + "\nto repeat: " + run.Command); err != nil {
+		run.Error = strings.TrimSpace(run.Error + "\n" + err.Error())
+		if run.Result == measure.Passed {
+			run.Result = measure.Failed
+		}
+	}
+
+	// A run without a folder leaves files only on request, or if nobody has seen the log of its failure.
+	failed := run.Result == measure.Failed || run.Result == measure.Panicked
+	needed := j.evidence.wanted() || (failed && show.to == nil)
+	if journal.temporary && !needed {
+		journal.discard()
+	}
+	run.Log, run.Timeline = journalIn(journal.dir)
+	return run, trace
+}
+
+// supervise runs the job's process, and fills in the run's results.
+func (c CLI) supervise(ctx context.Context, j Job, run *report.Run, show *Progress) (trace string) {
 	args := slices.Concat(c.Child, j.Args())
 	if j.Exact {
 		args[0] = c.exact
 	}
 
 	// A run normally detects its own stalls, with a better diagnosis, so the supervisor waits longer than it does.
-	s := supervisor{run: &run, show: show, stall: max(c.Stall, 2*j.stall)}
+	s := supervisor{run: run, show: show, stall: max(c.Stall, 2*j.stall)}
 	if j.Exact || j.onMachines() { // these do not watch their own clock
 		s.stall = cmp.Or(j.stall, c.Stall)
 	}
@@ -69,7 +97,7 @@ func (c CLI) Supervised(ctx context.Context, j Job, show *Progress) (run report.
 			run.Result, run.Error = measure.Failed, err.Error()
 		}
 	}
-	return run, trace
+	return trace
 }
 
 // supervisor follows one process.
@@ -163,6 +191,9 @@ func (s *supervisor) tell(e event) {
 	if e.Messages != nil {
 		s.run.Messages = e.Messages
 	}
+	if e.Traffic != nil {
+		s.run.Traffic = e.Traffic
+	}
 	if at := e.At.Seconds(); at > s.run.TimeS {
 		s.run.TimeS = at
 		s.beats.Add(1)
@@ -170,6 +201,10 @@ func (s *supervisor) tell(e event) {
 	switch {
 	case e.End:
 		s.ended, s.end = true, e
+	case e.peerLog != nil:
+		s.show.journal.log(e.peerLog)
+	case e.timeline != nil:
+		s.show.journal.mark(e.timeline)
 	case e.Graph != nil:
 		s.run.Values.AddGraph(*e.Graph)
 	case e.Bound != nil:

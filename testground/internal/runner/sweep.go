@@ -35,7 +35,7 @@ func (c CLI) sweep(ctx context.Context, args []string) error {
 	set.Func("vary", "`name=a,b,…`: values of peers, net or a parameter; may be repeated, and the first is the charts' x axis", e.vary)
 	set.Func("show", "`series` or series:statistic to show; may be repeated (default: p50 of the scenario's own series)", e.show)
 	set.StringVar(&e.seeds, "seeds", "1..5", "run each combination once per seed in this `range`")
-	set.StringVar(&e.out, "out", "", "write sweep.csv and sweep.svg into this `folder`")
+	set.StringVar(&e.out, "out", "", "write sweep.csv, sweep.svg and the runs' logs into this `folder`")
 	set.StringVar(&e.batch.Keep, "keep", "", "`folder` that keeps finished runs, which are not repeated")
 	set.Func("shard", "run only part `I/N`, counted from 0, into -keep; auto/N takes I from a Kubernetes Indexed Job or a Slurm array", e.shard.parse)
 	set.BoolVar(&e.merge, "merge", false, "run nothing: sum up the runs in -keep, and name those that are missing")
@@ -55,6 +55,7 @@ func (c CLI) sweep(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	e.batch.Logs = e.out
 	if given(set, "shard") {
 		return c.runShard(ctx, &e, jobs)
 	}
@@ -67,7 +68,7 @@ func (c CLI) sweep(ctx context.Context, args []string) error {
 		cell := &e.Cells[i%len(e.Cells)]
 		fmt.Fprintf(c.Errs, "%3d of %d  %s  %s\n", done, len(jobs), Line(run), strings.Join(cell.Values, " "))
 		if run.Result != measure.Interrupted {
-			run.Graphs = nil // there may be very many runs
+			shrink(&run)
 			cell.Runs = append(cell.Runs, run.Run)
 			failed = append(failed, Failure(run))
 		}
@@ -182,25 +183,7 @@ func (e *experiment) plan(set *flag.FlagSet) (jobs []Job, err error) {
 
 // write saves the result, and then prints it, because a write to a closed pipe ends this process.
 func (e *experiment) write(out io.Writer) error {
-	var errs []error
-	names := sweep.Names(e.Cells)
-	for _, q := range e.Quantities {
-		if !slices.Contains(names, q.Name) {
-			errs = append(errs, fmt.Errorf("-show: no run has measured %q; there are %s", q.Name, strings.Join(names, ", ")))
-		}
-	}
-	if len(e.Quantities) == 0 {
-		own := slices.DeleteFunc(names, func(name string) bool {
-			return strings.HasPrefix(name, ofPeer) || strings.HasPrefix(name, ofProcess) || strings.HasPrefix(name, sweep.OfRun)
-		})
-		if len(own) == 0 {
-			own = []string{sweep.OfRun + "simulated_time_s"}
-		}
-		for _, name := range own {
-			q, _ := sweep.ParseQuantity(name + ":p50")
-			e.Quantities = append(e.Quantities, q)
-		}
-	}
+	errs := []error{e.Choose()}
 	if e.out != "" {
 		errs = append(errs, measure.WriteFile(filepath.Join(e.out, "sweep.csv"), e.WriteCSV), measure.WriteFile(filepath.Join(e.out, "sweep.svg"), e.WriteSVG))
 	}

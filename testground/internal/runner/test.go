@@ -86,8 +86,13 @@ func Test(t *testing.T, s scenario.Scenario, args []string) {
 func (j Job) testHere(t *testing.T) {
 	t.Helper()
 	g, result := newWatchdog(j), make(chan error, 1)
+	show := &Progress{to: t.Output()}
+	if j.evidence.wanted() {
+		show.journal = j.testJournal(t)
+	}
+
 	var err error
-	if f := g.run(t, func(ctx context.Context) { result <- j.test(ctx, g, t) }); f != nil {
+	if f := g.run(t, func(ctx context.Context) { result <- j.test(ctx, g, show) }); f != nil {
 		err = f
 	}
 	if len(result) > 0 {
@@ -100,14 +105,30 @@ func (j Job) testHere(t *testing.T) {
 	}
 }
 
+// testJournal opens a journal that ends with the test, in a folder that outlasts it.
+func (j Job) testJournal(t *testing.T) *journal {
+	t.Helper()
+	journal, err := openJournal("", j.evidence.trace)
+	if err != nil {
+		t.Fatal("lab.Test:", err)
+	}
+	fmt.Printf("%s: its files are in %s\n", t.Name(), journal.dir)
+	t.Cleanup(func() {
+		if err := journal.close("the end of " + t.Name()); err != nil {
+			t.Error(err)
+		}
+	})
+	return journal
+}
+
 // test is the counterpart of run for a job without a parent process.
-func (j Job) test(ctx context.Context, g *watchdog, t *testing.T) error {
-	r, closeNet, err := j.stage(nil, sim.Config{Pulse: g.pulse, Panicked: g.panicked})
+func (j Job) test(ctx context.Context, g *watchdog, show *Progress) error {
+	r, closeNet, err := j.stage(nil, j.evidence.configure(sim.Config{Pulse: g.pulse, Panicked: g.panicked}, show.journal))
 	if err != nil {
 		return err
 	}
 	r.Logf = func(format string, args ...any) {
-		fmt.Fprintf(t.Output(), "%8.1fs  %s\n", r.Net.Age().Seconds(), fmt.Sprintf(format, args...))
+		show.note(stamp(r.Net.Age()) + fmt.Sprintf(format, args...))
 	}
 	result := make(chan error, 1)
 	go func() { // a separate goroutine, because the script may call t.Fatal
@@ -120,6 +141,7 @@ func (j Job) test(ctx context.Context, g *watchdog, t *testing.T) error {
 		result <- j.play(ctx, g, r)
 	}()
 	err = errors.Join(<-result, shutDown(g, closeNet))
+	j.evidence.logs.warn(r)
 	j.linger()
 	if det.Exact {
 		r.Logf("hash %s", hashOf(r.Net))

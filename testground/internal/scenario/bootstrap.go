@@ -10,6 +10,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
@@ -126,7 +127,7 @@ func (r *Run) targets(peers, finds int) [][]int {
 
 // perCall records the DHT's messages and bytes since before, divided by the number of calls. Its background traffic is
 // included.
-func (r *Run) perCall(call string, before sim.Bytes, calls int) {
+func (r *Run) perCall(call string, before measure.Bytes, calls int) {
 	now, at, n := r.sent(isDHT), r.Net.Age(), float64(max(calls, 1))
 	if now.Writes == before.Writes {
 		return // this run does not count traffic

@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/rival"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
@@ -174,11 +175,11 @@ func runs(p *sim.Peer) any {
 }
 
 // sent sums the traffic that all peers have sent so far on the matching protocols.
-func (r *Run) sent(is func(protocol.ID) bool) sim.Bytes {
-	var sum sim.Bytes
+func (r *Run) sent(is func(protocol.ID) bool) measure.Bytes {
+	var sum measure.Bytes
 	for _, p := range r.Net.Peers() {
-		for id, b := range p.Traffic().ByProtocol() {
-			if is(id) {
+		for id, b := range p.Traffic().Protocols {
+			if is(protocol.ID(id)) {
 				sum.Out += b.Out
 				sum.Writes += b.Writes
 			}

@@ -24,7 +24,7 @@ var flashCrowd = Scenario{
 		{"other", "", "software of every second downloader; empty uses client"},
 		{"limit", "0", "each node's own upload limit, such as 4mbit; 0 is unlimited"},
 		{"queue", "0s", "length of a FIFO queue before each uplink; needs -net quic"},
-		{"multipath", "true", "false: the daemons of -procs keep to cubic on lossy paths, as simulated nodes do"},
+		{"multipath", "true", "false: nodes and daemons keep to cubic on lossy paths"},
 		rttParam, wireParam,
 	},
 	Run: runFlashCrowd,
@@ -141,7 +141,7 @@ type sharing struct {
 	seed      *sim.Peer
 	size      int
 	seedBytes int64 // sent over the seed's line before the transfer
-	before    sim.Bytes
+	before    measure.Bytes
 }
 
 func (r *Run) sharing(seed *sim.Peer, size int) sharing {

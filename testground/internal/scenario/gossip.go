@@ -145,7 +145,7 @@ func (g *spread) heard(p *sim.Peer, data []byte, via peer.ID) {
 }
 
 // measure records the traffic since before, per delivery.
-func (g *spread) measure(before sim.Bytes, deliveries, size int) {
+func (g *spread) measure(before measure.Bytes, deliveries, size int) {
 	now, at := g.r.sent(isGossip), g.r.Net.Age()
 	var again uint64
 	for _, p := range g.r.Net.Peers() {

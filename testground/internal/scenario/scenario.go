@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,6 +40,11 @@ type Scenario struct {
 	// TimeMax limits a run, in simulated time.
 	TimeMax time.Duration
 	Run     func(ctx context.Context, r *Run) error
+
+	// Foreign marks a user's scenario. The names of its Params mean nothing to the simulator.
+	Foreign bool
+	// PeerMB is the memory that the scenario's own code takes for each peer.
+	PeerMB float64
 }
 
 // Daemons says whether a scenario's peers can be daemons, which a script controls only through their API.
@@ -64,7 +70,7 @@ var lineParams = []Param{
 	{"downlink", "50mbit", "bandwidth per peer; 0 is unlimited"},
 	{"jitter", "5ms", "maximum random delay of a packet, at each end"},
 	{"loss", "0", "share of packets lost between two peers"},
-	{"latency", "", "CSV file of one-way latencies between regions, ms (default: 8 cloud regions)"},
+	{"latency", "", "one-way latency of all pairs, such as 50ms, or a CSV file of those between regions (default: 8 cloud regions)"},
 }
 
 // These parameters help a network of thousands fit into one machine, whose memory goes mostly to connections.
@@ -114,6 +120,7 @@ type Run struct {
 
 	values, defaults map[string]string
 	regions, added   int
+	foreign          bool
 	err              atomic.Pointer[error] // the first error of reading a parameter
 }
 
@@ -121,6 +128,7 @@ type Run struct {
 // one is an error.
 func NewRun(s Scenario, n *sim.Network, peers int, values map[string]string) (*Run, error) {
 	r := &Run{Net: n, Peers: peers, Measure: measure.New(), Logf: func(string, ...any) {}, values: make(map[string]string), regions: sim.RegionCount}
+	r.foreign = s.Foreign
 	var names []string
 	for _, p := range s.AllParams() {
 		r.values[p.Name] = p.Default
@@ -139,7 +147,7 @@ func NewRun(s Scenario, n *sim.Network, peers int, values map[string]string) (*R
 	if err := r.Line().Check(); err != nil {
 		return nil, fmt.Errorf("parameter %w", err)
 	}
-	if rtt, _ := time.ParseDuration(r.values[rttParam.Name]); rtt > fabric.DelayMax {
+	if rtt := r.rtt(); rtt > fabric.DelayMax {
 		return nil, fmt.Errorf("parameter rtt: %v is more than %v", rtt, fabric.DelayMax)
 	}
 	if err := r.Check(); err != nil {
@@ -151,23 +159,51 @@ func NewRun(s Scenario, n *sim.Network, peers int, values map[string]string) (*R
 	return r, nil
 }
 
+// rtt returns the value of rttParam, or 0. The script reports a malformed one.
+func (r *Run) rtt() time.Duration {
+	if r.foreign {
+		return 0
+	}
+	rtt, _ := time.ParseDuration(r.values[rttParam.Name])
+	return rtt
+}
+
+// Regions returns the number of regions over which the peers are spread.
+func (r *Run) Regions() int { return r.regions }
+
+// CheckLatency refuses a latency that no network can honour.
+func CheckLatency(d time.Duration) error {
+	if d < 0 || d > fabric.DelayMax {
+		return fmt.Errorf("%v is not between 0 and %v", d, fabric.DelayMax)
+	}
+	return nil
+}
+
 func (r *Run) loadLatencies() error {
 	if r.values["latency"] == "" {
 		return nil
 	}
-	if rtt, _ := time.ParseDuration(r.values[rttParam.Name]); rtt > 0 {
+	if r.rtt() > 0 {
 		return errors.New("the parameter rtt would override it; add -set rtt=0s")
 	}
+
+	if d, err := time.ParseDuration(r.values["latency"]); err == nil {
+		if r.Net != nil {
+			r.Net.SetUniformLatency(d)
+		}
+		return CheckLatency(d)
+	}
+
 	m, err := sim.LoadMatrix(r.values["latency"])
+	if errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%w; want a CSV file, or a duration such as 50ms", err)
+	}
 	r.regions = len(m)
 	if err == nil && r.Net != nil {
 		r.Net.SetLatency(m.Latency)
 	}
 	return err
 }
-
-// Values are the parameters of the run.
-func (r *Run) Values() map[string]string { return r.values }
 
 // parse reads a parameter. Its error is kept for Check, and the script goes on with the default.
 func parse[T any](r *Run, name string, f func(string) (T, error)) T {
@@ -274,7 +310,7 @@ func (r *Run) Populate() error {
 // Add adds one peer, in the next region.
 func (r *Run) Add() (*sim.Peer, error) {
 	o := sim.PeerOptions{Line: r.Line(), Region: r.added % r.regions}
-	if _, known := r.values[connsParam.Name]; known {
+	if _, known := r.values[connsParam.Name]; known && !r.foreign {
 		o.Conns = r.Int(connsParam.Name)
 	}
 	if err := r.Check(); err != nil {

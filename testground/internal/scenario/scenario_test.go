@@ -149,3 +149,17 @@ func TestParseRate(t *testing.T) {
 		}
 	}
 }
+
+// TestRemedyForLoss: a simulated node detects random loss and moves to BBR, unless that is turned off.
+func TestRemedyForLoss(t *testing.T) {
+	took := func(multipath string) float64 {
+		r, err := play(t, "flash-crowd", 2, map[string]string{"size": "4000000", "rtt": "50ms", "loss": "2%", "multipath": multipath})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r.Measure.Summarize("completion_time_s").Max
+	}
+	if with, without := took("true"), took("false"); with > without/4 {
+		t.Errorf("a transfer takes %.1f s with the remedy, and %.1f s without", with, without)
+	}
+}

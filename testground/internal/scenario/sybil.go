@@ -34,13 +34,12 @@ const kadStock, kadDiverse = "kad-dht", "kad-dht-diverse"
 type sybilRun struct {
 	*Run
 	sybilSettings
-	botnet      *botnet
-	honest      []*sim.Peer // the bootstrap peers first; a newcomer takes the place of a peer that has left
-	gates       []*sim.Peer // the honest bootstrap peers
-	bootstrap   []*sim.Peer // those and the hostile ones
-	natted      map[*sim.Peer]bool
-	load        dhtLoad
-	sentEarlier atomic.Int64 // DHT messages that restarts have taken off the peers' counters
+	botnet    *botnet
+	honest    []*sim.Peer // the bootstrap peers first; a newcomer takes the place of a peer that has left
+	gates     []*sim.Peer // the honest bootstrap peers
+	bootstrap []*sim.Peer // those and the hostile ones
+	natted    map[*sim.Peer]bool
+	load      dhtLoad
 }
 
 func runSybil(ctx context.Context, r *Run) (err error) {
@@ -202,7 +201,7 @@ func (s *sybilRun) provideAndFind(ctx context.Context, g *goals) error {
 	})
 
 	r.perCall("find", before, finds*len(peers))
-	r.Measure.Add("dht_messages_per_peer", r.Net.Age(), -1, float64(r.sent(isDHT).Writes+s.sentEarlier.Load())/float64(len(peers)))
+	r.Measure.Add("dht_messages_per_peer", r.Net.Age(), -1, float64(r.sent(isDHT).Writes)/float64(len(peers)))
 	s.measureLoad(provided)
 	r.Logf("%d of %d lookups find the provider", found.Load(), finds*len(peers))
 	r.Measure.Add("ceiling_share", r.Net.Age(), -1, share(int(findable.Load()), finds*len(peers)))

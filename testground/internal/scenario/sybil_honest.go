@@ -90,11 +90,6 @@ func (s *sybilRun) restartSome(ctx context.Context, present int) error {
 		if err := p.Stop(); err != nil {
 			return err
 		}
-		for id, b := range p.Traffic().ByProtocol() {
-			if isDHT(id) {
-				s.sentEarlier.Add(b.Writes)
-			}
-		}
 		time.Sleep(rebootTime)
 		return s.startHonest(ctx, p)
 	})

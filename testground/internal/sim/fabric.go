@@ -52,6 +52,20 @@ const (
 // DefaultMedium carries a run that names no other. All recorded figures depend on it.
 const DefaultMedium = NameCubic
 
+// Revision numbers the changes of a medium that alter the figures of a run. It is 0 for those of release 0.5.0.
+func Revision(medium string) int {
+	if medium == NameCubic {
+		return 1
+	}
+	return 0
+}
+
+// Ideal reports whether the medium is Mem, which has no queues, bursts of loss or gaters.
+func (n *Network) Ideal() bool {
+	m, modelled := n.fabric.(mem)
+	return modelled && m.ideal
+}
+
 // MediumNames lists the media by name.
 func MediumNames() []string { return []string{NameMem, NameQUIC, NameCubic} }
 
@@ -65,11 +79,11 @@ func MediumOf(name string) (Medium, error) {
 }
 
 // Mem is the medium of package fabric, with ideal senders. Saved runs replay in it, so its behaviour must not change.
-func Mem(o fabric.Options) Fabric { return mem{fabric.New(o)} }
+func Mem(o fabric.Options) Fabric { return mem{fabric.New(o), !o.Congestion} }
 
-// Cubic is the medium of package fabric with senders that pay for slow start and loss.
+// Cubic is the medium of package fabric with senders that pay for slow start and loss, and streams like yamux's.
 func Cubic(o fabric.Options) Fabric {
-	o.Congestion, o.HolePunching = true, true
+	o.Congestion, o.Strict, o.HolePunching = true, true, true
 	return Mem(o)
 }
 
@@ -79,7 +93,10 @@ func QUIC(o fabric.Options) Fabric {
 	return quic{quicnet.New(quicnet.Options{Latency: o.Latency, Seed: o.Seed})}
 }
 
-type mem struct{ *fabric.Fabric }
+type mem struct {
+	*fabric.Fabric
+	ideal bool
+}
 
 func (m mem) NIC(addr netip.Addr, line fabric.Line) NIC { return m.Fabric.NIC(addr, line) }
 

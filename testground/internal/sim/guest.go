@@ -73,8 +73,7 @@ func (p *Peer) StartGuest(ctx context.Context, open func(context.Context, Seat) 
 	if p.Runs() {
 		return fmt.Errorf("start %s: it runs", p)
 	}
-	p.nic = p.net.fabric.NIC(p.addr, p.o.Line)
-	p.traffic = new(Traffic)
+	p.plugIn()
 	s := Seat{
 		Options: append(p.hostOptions(), noLimits, libp2p.ListenAddrStrings(p.listenAddrs()...)), Key: p.key, At: p.addr, Listen: p.listen(),
 		DHT: "/p2pnode/" + networkName, Bootstrap: infos(p.o.Bootstrap), Table: infos(p.o.Table),
@@ -96,11 +95,11 @@ func (p *Peer) StartGuest(ctx context.Context, open func(context.Context, Seat) 
 // hostOptions returns the options that give a libp2p host the peer's identity and transport.
 func (p *Peer) hostOptions() []libp2p.Option {
 	if p.access != nil {
-		return []libp2p.Option{p.access.Option(p.nic.(*fabric.NIC)), libp2p.Identity(p.key), libp2p.BandwidthReporter(p.traffic), p.connections}
+		return []libp2p.Option{p.access.Option(p.nic.(*fabric.NIC)), libp2p.Identity(p.key), libp2p.BandwidthReporter(&p.meter), p.connections}
 	}
 	return []libp2p.Option{
 		p.nic.Transport(), libp2p.Identity(p.key),
-		libp2p.BandwidthReporter(p.traffic),
+		libp2p.BandwidthReporter(&p.meter),
 		libp2p.DisableIdentifyAddressDiscovery(), // simulated addresses need no discovery
 		libp2p.UDPBlackHoleSuccessCounter(nil), libp2p.IPv6BlackHoleSuccessCounter(nil),
 		p.connections,

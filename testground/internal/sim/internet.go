@@ -23,8 +23,17 @@ func (n *Network) OpenInternet(s publicnet.Settings) (_ *publicnet.Network, err 
 	if !ok || n.internet != nil {
 		return nil, errors.New("model the public network: a run can have one, and only with -net mem or cubic")
 	}
-	n.internet, err = publicnet.New(f.Fabric, s, n.config.Seed)
-	return n.internet, err
+	public, err := publicnet.New(f.Fabric, s, n.config.Seed)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.internet = public
+	return public, err
+}
+
+func (n *Network) hasInternet() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.internet != nil
 }
 
 // JoinInternet connects the peer to the network of OpenInternet from its next start on. A node then has its default
@@ -32,6 +41,7 @@ func (n *Network) OpenInternet(s publicnet.Settings) (_ *publicnet.Network, err 
 func (p *Peer) JoinInternet(place publicnet.Place) *publicnet.Access {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.home = place.Home
 	p.access = p.net.internet.Connect(p.addr, place)
 	return p.access
 }

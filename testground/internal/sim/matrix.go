@@ -27,7 +27,7 @@ func (m Matrix) Latency(a, b *Peer) time.Duration {
 	if a == nil || b == nil {
 		return 0
 	}
-	return m[a.region%len(m)][b.region%len(m)]
+	return m[a.Region()%len(m)][b.Region()%len(m)]
 }
 
 const (
@@ -37,7 +37,7 @@ const (
 	absent         = time.Duration(-1)
 )
 
-var errFewRegions = errors.New("want a table of latencies between at least two regions")
+var errFewRegions = errors.New("want a table of latencies between at least two regions, or one latency for all, such as latency=50ms")
 
 // LoadMatrix reads a square table of one-way latencies from a CSV file. The first row and one column name the
 // regions, unless all cells are numbers. A number is milliseconds unless it has a unit. An empty cell has

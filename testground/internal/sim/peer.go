@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/netip"
 	"runtime/pprof"
@@ -59,7 +60,8 @@ type Peer struct {
 	id     peer.ID
 	key    crypto.PrivKey
 	addr   netip.Addr
-	region int
+	region atomic.Int64
+	meter  meter
 	o      PeerOptions
 
 	// node is the running node. It is read without mu, because Start holds mu while a node opens, and a goroutine that
@@ -67,13 +69,13 @@ type Peer struct {
 	node  atomic.Pointer[node.Node]
 	guest atomic.Pointer[Guest]
 
-	mu      sync.Mutex // guards the following
-	nic     NIC
-	store   *blockstore.Mem
-	state   ds.Batching
-	traffic *Traffic
-	change  func(*node.Options)
-	access  *publicnet.Access // nil without JoinInternet
+	mu     sync.Mutex // guards the following
+	nic    NIC
+	store  *blockstore.Mem
+	state  ds.Batching
+	change func(*node.Options)
+	access *publicnet.Access // nil without JoinInternet
+	home   bool              // access has a router with NAT
 
 	noMultipath bool
 }
@@ -97,10 +99,11 @@ func (n *Network) Add(o PeerOptions) (*Peer, error) {
 	}
 
 	p := &Peer{
-		net: n, number: number, key: key, region: o.Region, o: o,
+		net: n, number: number, key: key, o: o,
 		// Each peer has a /16 of its own, so that they do not look like one operator's.
 		addr: netip.AddrFrom4([4]byte{byte(20 + number>>8), byte(number), 0, 7}),
 	}
+	p.SetRegion(o.Region)
 	if o.Addr.IsValid() {
 		p.addr = o.Addr
 	}
@@ -134,7 +137,10 @@ func (p *Peer) Number() int { return p.number }
 func (p *Peer) ID() peer.ID { return p.id }
 
 // Region returns the peer's region.
-func (p *Peer) Region() int { return p.region }
+func (p *Peer) Region() int { return int(p.region.Load()) }
+
+// SetRegion moves the peer to a region.
+func (p *Peer) SetRegion(region int) { p.region.Store(int64(region)) }
 
 // Addr is a multiaddr with /p2p/ID.
 func (p *Peer) Addr() string { return fmt.Sprintf("%s/p2p/%s", p.listen(), p.id) }
@@ -151,11 +157,20 @@ func (p *Peer) NIC() NIC {
 	return p.nic
 }
 
-// Traffic counts bytes by protocol since the peer was started last; nil before.
-func (p *Peer) Traffic() *Traffic {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.traffic
+// plugIn gives the peer its interface, which is a new one after a crash. The caller holds mu.
+func (p *Peer) plugIn() {
+	p.nic = p.net.fabric.NIC(p.addr, p.o.Line)
+	p.meter.follow(p.nic)
+}
+
+// Logger returns the logger of the peer's software.
+func (p *Peer) Logger() *slog.Logger {
+	c := &p.net.config
+	all := c.Logger.With("peer", p.number)
+	if c.PeerLog == nil {
+		return all
+	}
+	return slog.New(slog.NewMultiHandler(all.Handler(), c.PeerLog(p)))
 }
 
 // Start opens the node with the peer's stored blocks and state.
@@ -166,12 +181,11 @@ func (p *Peer) Start(ctx context.Context) error {
 		return fmt.Errorf("start %s: it runs", p)
 	}
 
-	p.nic = p.net.fabric.NIC(p.addr, p.o.Line)
-	p.traffic = new(Traffic)
+	p.plugIn()
 	o := node.Options{
 		Network: networkName, Listen: p.listenAddrs(), NoMDNS: true, NoNATTraversal: p.access == nil, NoSwarm: p.o.NoSwarm,
-		Store: p.store, State: p.state,
-		Logger: p.net.config.Logger.With("peer", p.number),
+		Store: p.store, State: p.state, NoMultipath: p.noMultipath,
+		Logger: p.Logger(),
 		Libp2p: p.hostOptions(),
 	}
 	if p.access != nil { // strangers on the internet do not know each other
@@ -268,8 +282,7 @@ func (p *Peer) SetNoSwarm(alone bool) {
 	p.o.NoSwarm = alone
 }
 
-// SetNoMultipath sets whether the peer, as a daemon, keeps to one connection and to cubic from its next start on.
-// Simulated nodes always do.
+// SetNoMultipath sets whether the peer keeps to one connection and to cubic from its next start on.
 func (p *Peer) SetNoMultipath(off bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -288,7 +301,7 @@ func (p *Peer) SetGroup(group int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.nic == nil {
-		p.nic = p.net.fabric.NIC(p.addr, p.o.Line)
+		p.plugIn()
 	}
 	p.nic.SetGroup(group)
 }

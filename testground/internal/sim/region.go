@@ -24,5 +24,5 @@ func Regions(a, b *Peer) time.Duration {
 	if a == nil || b == nil {
 		return 0
 	}
-	return time.Duration(regions[a.region%RegionCount][b.region%RegionCount]) * time.Millisecond
+	return time.Duration(regions[a.Region()%RegionCount][b.Region()%RegionCount]) * time.Millisecond
 }

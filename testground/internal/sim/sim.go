@@ -45,6 +45,12 @@ type Config struct {
 	// Logger receives the nodes' logs, with the attribute "peer". Nil discards them.
 	Logger *slog.Logger
 
+	// PeerLog, if not nil, returns a further handler for the log of a peer.
+	PeerLog func(*Peer) slog.Handler
+
+	// Timeline, if not nil, gets the events of package timeline, one at a time. It must not call into the network.
+	Timeline func(event []byte)
+
 	// Panicked is called instead of a crash when a function that runs as a peer panics, in its
 	// goroutine. It must not return. Nil: the process crashes.
 	Panicked func(value any)
@@ -66,6 +72,9 @@ type Network struct {
 	mu     sync.Mutex // guards the following
 	peers  []*Peer
 	byAddr map[netip.Addr]*Peer
+	// These latencies take precedence over Config.Latency.
+	uniform *time.Duration
+	pairs   map[Pair]time.Duration
 }
 
 // New makes an empty network, whose time begins now.
@@ -81,33 +90,9 @@ func New(c Config) *Network {
 	if n.config.Medium == nil {
 		n.config.Medium, _ = MediumOf(DefaultMedium) // that name exists
 	}
-	n.fabric = n.config.Medium(fabric.Options{Latency: n.latency, KeepAlive: c.KeepAlive, Seed: c.Seed, Tap: n.tap.Stream})
+	n.fabric = n.config.Medium(fabric.Options{Latency: n.latency, KeepAlive: c.KeepAlive, Seed: c.Seed, Tap: n.tapStream})
 	return n
 }
-
-func (n *Network) latency(a, b netip.Addr) time.Duration {
-	if n.config.Pulse != nil {
-		n.config.Pulse()
-	}
-	n.mu.Lock()
-	p, q := n.peerAt(a), n.peerAt(b)
-	n.mu.Unlock()
-	return n.config.Latency(p, q)
-}
-
-// peerAt returns the peer at an address. For a server of the public network it returns a stand-in with only a region.
-func (n *Network) peerAt(a netip.Addr) *Peer {
-	if p := n.byAddr[a]; p != nil || n.internet == nil {
-		return p
-	}
-	return &Peer{region: int(a.As4()[1])}
-}
-
-// SetLatency replaces Config.Latency. Call it before the first peer starts.
-func (n *Network) SetLatency(f func(a, b *Peer) time.Duration) { n.config.Latency = f }
-
-// Latency is how long a packet takes between two peers, one way.
-func (n *Network) Latency(a, b *Peer) time.Duration { return n.config.Latency(a, b) }
 
 // SetLogger replaces Config.Logger for nodes that start from now on.
 func (n *Network) SetLogger(l *slog.Logger) { n.config.Logger = l }

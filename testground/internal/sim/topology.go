@@ -2,7 +2,9 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -30,6 +32,31 @@ func (n *Network) Regular(peers []*Peer, degree int) []Pair {
 		}
 	}
 	return pairs
+}
+
+// Dialable is Regular for peers of which some may be behind NAT. Each of those dials degree of the others.
+func (n *Network) Dialable(peers []*Peer, degree int) ([]Pair, error) {
+	public := slices.DeleteFunc(slices.Clone(peers), (*Peer).behindNAT)
+	if len(public) == 0 && len(peers) > 1 {
+		return nil, errors.New("connect peers: all are behind NAT, so none accepts a connection")
+	}
+
+	pairs := n.Regular(public, degree)
+	for _, p := range peers {
+		if !p.behindNAT() {
+			continue
+		}
+		for _, i := range n.rng.Perm(len(public))[:min(degree, len(public))] {
+			pairs = append(pairs, Pair{p, public[i]})
+		}
+	}
+	return pairs, nil
+}
+
+func (p *Peer) behindNAT() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.o.Line.NoInbound || p.home
 }
 
 const (

@@ -6,12 +6,8 @@
 package sweep
 
 import (
-	"cmp"
-	"fmt"
-	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/report"
@@ -53,56 +49,6 @@ func (c Cell) failed() (n int) {
 	return n
 }
 
-// Quantity is one number of a run: a statistic of a series, or one of the run's totals.
-type Quantity struct{ Name, Statistic string }
-
-// ParseQuantity reads NAME or NAME:STATISTIC.
-func ParseQuantity(text string) (Quantity, error) {
-	name, statistic, _ := strings.Cut(text, ":")
-	q, known := Quantity{name, cmp.Or(statistic, "p50")}, statistics(measure.Summary{})
-	if _, ok := known[q.Statistic]; !ok {
-		return q, fmt.Errorf("no statistic %q; there are %s", statistic, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
-	}
-	if strings.HasPrefix(name, OfRun) {
-		q.Statistic = "total"
-	}
-	return q, nil
-}
-
-func statistics(s measure.Summary) map[string]float64 {
-	n := float64(s.Count)
-	return map[string]float64{"min": s.Min, "p50": s.P50, "p90": s.P90, "p99": s.P99, "max": s.Max, "mean": s.Mean, "sum": s.Mean * n, "count": n}
-}
-
-// OfRun is the prefix of the names of a run's totals.
-const OfRun = "run_"
-
-// numbers returns a run's totals, and one statistic of each of its series, by name.
-func numbers(run measure.Run, statistic string) map[string]float64 {
-	all := map[string]float64{
-		OfRun + "cpu_time_s": run.CPUS, OfRun + "real_time_s": run.WallS, OfRun + "simulated_time_s": run.TimeS, OfRun + "memory_mb": run.PeakMB,
-	}
-	for _, m := range run.Messages {
-		all[OfRun+"messages"] += float64(m.Count)
-		all[OfRun+m.Type+"_messages"] += float64(m.Count)
-	}
-	for _, s := range run.Measures {
-		all[s.Name] = statistics(s)[statistic]
-	}
-	return all
-}
-
-// Names lists the quantities that the runs of some cells have.
-func Names(cells []Cell) []string {
-	all := make(map[string]float64)
-	for _, c := range cells {
-		for _, run := range c.Runs {
-			maps.Copy(all, numbers(run, ""))
-		}
-	}
-	return slices.Sorted(maps.Keys(all))
-}
-
 // estimate is the median of n numbers. The true median lies between low and high with
 // probability confidence, whatever their distribution.
 type estimate struct {
@@ -117,7 +63,7 @@ const confidence = 0.95
 func (c Cell) estimate(q Quantity) estimate {
 	var values []float64
 	for _, run := range c.Runs {
-		if v, has := numbers(run, q.Statistic)[q.Name]; has {
+		if v, has := q.of(run); has {
 			values = append(values, v)
 		}
 	}

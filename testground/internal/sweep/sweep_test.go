@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
+	"github.com/p2pnode/p2pnode/testground/internal/wiretap"
 )
 
 // runs returns n runs whose find times are n, …, 2, 1.
@@ -46,5 +48,35 @@ func TestFailedRuns(t *testing.T) {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, &out)
 		}
+	}
+}
+
+// TestQuantities: what did not occur counts as zero, and a series may have any name.
+func TestQuantities(t *testing.T) {
+	quiet := measure.Run{Result: measure.Passed, Traffic: &measure.Totals{Uncounted: []string{"/mine/1"}}}
+	busy := quiet
+	busy.Messages = []wiretap.Count{{Type: "IWANT", Count: 5}}
+	for _, name := range []string{"forks", "run_time_s", "run_memory_mb", "peer_score", "phase:one"} {
+		busy.Measures = append(busy.Measures, measure.Summary{Name: name, Count: 3, P50: 42, Mean: 42})
+	}
+	r := Result{Cells: []Cell{{Runs: []measure.Run{quiet, quiet, busy}}}}
+	if err := r.Choose(); err != nil || len(r.Quantities) != len(busy.Measures) {
+		t.Errorf("shows %v by default: %v", r.Quantities, err)
+	}
+
+	for show, want := range map[string]float64{
+		"forks:count": 0, "forks:sum": 0, "never:count": 0, "run_IWANT_messages": 0, "run_/mine/1_out_bytes": 0,
+		"forks": 42, "run_time_s": 42, "run_memory_mb": 42, "phase:one:mean": 42,
+	} {
+		r.Quantities = []Quantity{must.Get(ParseQuantity(show))}
+		must.Succeed(t, r.Choose())
+		if got := r.Cells[0].estimate(r.Quantities[0]); got.median != want {
+			t.Errorf("%s: got %+v, want a median of %v", show, got, want)
+		}
+	}
+
+	r.Quantities = []Quantity{{"run_messages", total}, {"froks", "count"}}
+	if notes := strings.Join(r.caveats(), " "); !strings.Contains(notes, "omit /mine/1") || !strings.Contains(notes, "nearest name is forks") {
+		t.Errorf("the notes are %q", notes)
 	}
 }

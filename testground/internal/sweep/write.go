@@ -29,7 +29,7 @@ const method = "Medians over the seeds, with 95 % confidence intervals (the rang
 func (q Quantity) label() string {
 	title, unit := report.Quantity(q.Name)
 	switch q.Statistic {
-	case "total":
+	case total:
 		return fmt.Sprintf("%s (%s)", title, unit)
 	case "count":
 		unit = "number"
@@ -64,7 +64,7 @@ func (r Result) WriteTable(w io.Writer) error {
 		fmt.Fprintln(t)
 	}
 	t.Flush() // to memory
-	_, err := fmt.Fprintln(w, text.String()+method)
+	_, err := fmt.Fprintln(w, text.String()+strings.Join(append(r.caveats(), method), "\n"))
 	return err
 }
 
@@ -74,6 +74,14 @@ func digits(v float64) string {
 		return fmt.Sprintf("%.0f", v)
 	}
 	return fmt.Sprintf("%.4g", v)
+}
+
+// exact writes nine significant digits, and large numbers in full.
+func exact(v float64) string {
+	if v >= 1e9 && v < 1<<53 {
+		return fmt.Sprintf("%.0f", v)
+	}
+	return fmt.Sprintf("%.9g", v)
 }
 
 // WriteCSV writes a row for each quantity and cell.
@@ -87,7 +95,7 @@ func (r Result) WriteCSV(w io.Writer) error {
 		for _, c := range r.Cells {
 			e, figures := c.estimate(q), make([]string, 4)
 			if e.n > 0 {
-				figures = strings.Fields(fmt.Sprintf("%.9g %.9g %.9g %.3f", e.median, e.low, e.high, e.confidence))
+				figures = []string{exact(e.median), exact(e.low), exact(e.high), fmt.Sprintf("%.3f", e.confidence)}
 			}
 			counts := strings.Fields(fmt.Sprint(e.n, len(c.Runs), c.failed()))
 			rows = append(rows, slices.Concat(c.Values, []string{q.Name, q.Statistic, unit}, figures, counts))
@@ -99,8 +107,8 @@ func (r Result) WriteCSV(w io.Writer) error {
 // WriteSVG draws each quantity over the first factor, with a line for each combination of the others.
 func (r Result) WriteSVG(w io.Writer) error {
 	x := r.Factors[0]
-	at, unit := positions(x.Values)
-	all := report.Curves{X: fmt.Sprintf("%s: %s%s", x.Name, x.Doc, unit), Notes: []string{r.Title, method}}
+	at, unit, ordered := positions(x.Values)
+	all := report.Curves{X: fmt.Sprintf("%s: %s%s", x.Name, x.Doc, unit), Notes: append([]string{r.Title, method}, r.caveats()...), Unordered: !ordered}
 	for i, v := range x.Values {
 		all.Ticks = append(all.Ticks, report.Tick{Value: at[i], Label: v})
 	}
@@ -118,6 +126,11 @@ func (r Result) WriteSVG(w io.Writer) error {
 		if n := c.failed(); n > 0 {
 			all.Notes = append(all.Notes, fmt.Sprintf("%s: %d of %d runs failed", strings.Join(words, ", "), n, len(c.Runs)))
 		}
+		for _, q := range r.Quantities {
+			if n := c.estimate(q).n; n < len(c.Runs) {
+				all.Notes = append(all.Notes, fmt.Sprintf("%s: only %d of %d runs have %s", strings.Join(words, ", "), n, len(c.Runs), q.Name))
+			}
+		}
 	}
 
 	for _, q := range r.Quantities {
@@ -134,7 +147,7 @@ func (r Result) WriteSVG(w io.Writer) error {
 }
 
 // positions places values on an axis: by their size if all are of one kind, and else in their order.
-func positions(values []string) (at []float64, unit string) {
+func positions(values []string) (at []float64, unit string, ordered bool) {
 	for _, kind := range []struct {
 		unit  string
 		parse func(string) (float64, error)
@@ -151,12 +164,12 @@ func positions(values []string) (at []float64, unit string) {
 			}
 		}
 		if len(at) == len(values) {
-			return at, kind.unit
+			return at, kind.unit, true
 		}
 	}
 	at = make([]float64, len(values))
 	for i := range at {
 		at[i] = float64(i)
 	}
-	return at, ""
+	return at, "", false
 }

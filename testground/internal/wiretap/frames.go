@@ -7,7 +7,7 @@ const frameHead = 32
 
 // frame counts a frame of size bytes, which follows a length prefix of n bytes. A large frame is counted from its start
 // alone: it is a leaf or else nodes, as all others are small.
-func (s *stream) frame(n, size int) (used int) {
+func (s *Stream) frame(n, size int) (used int) {
 	head := min(size, frameHead)
 	if len(s.pending) < n+head {
 		return 0
@@ -23,7 +23,7 @@ func (s *stream) frame(n, size int) (used int) {
 	}
 	if f != nil {
 		name, count := frameType(f)
-		s.tap.add(s.protocol, name, count)
+		s.count(name, count)
 	}
 	s.skip = size
 	return n

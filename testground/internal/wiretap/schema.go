@@ -19,6 +19,11 @@ type schema struct {
 	frames bool
 }
 
+func (s schema) counts() bool { return s.name != nil || s.parts != nil || s.frames }
+
+// Knows reports whether the tap counts the messages of a protocol.
+func (t *Tap) Knows(protocol string) bool { return t.schemaOf(protocol).counts() }
+
 // schemaOf is how messages of a protocol are counted. That of an unknown one counts nothing.
 func (t *Tap) schemaOf(protocol string) schema {
 	switch {

@@ -17,8 +17,11 @@ const (
 	varintMax = 10
 )
 
-// stream is one direction of a stream.
-type stream struct {
+// Stream is one direction of a stream.
+type Stream struct {
+	// OnMessage, if not nil, gets the type of each message that Write counts.
+	OnMessage func(name string)
+
 	tap      *Tap
 	protocol string // that was proposed, or agreed on
 	schema   schema
@@ -32,8 +35,18 @@ type stream struct {
 	fields map[protowire.Number]uint64
 }
 
+// Protocol returns the protocol that this end has last proposed or accepted, or "".
+func (s *Stream) Protocol() string { return s.protocol }
+
+func (s *Stream) count(name string, more int64) {
+	s.tap.add(s.protocol, name, more)
+	if s.OnMessage != nil {
+		s.OnMessage(name)
+	}
+}
+
 // Write takes the next bytes.
-func (s *stream) Write(p []byte) (int, error) {
+func (s *Stream) Write(p []byte) (int, error) {
 	if s.dead {
 		return len(p), nil
 	}
@@ -52,7 +65,7 @@ func (s *stream) Write(p []byte) (int, error) {
 }
 
 // advance consumes all complete items in pending.
-func (s *stream) advance() {
+func (s *Stream) advance() {
 	for !s.dead {
 		used := 0
 		switch {
@@ -78,7 +91,7 @@ func (s *stream) advance() {
 
 // next takes a token of multistream-select, or the length of a message. A token begins
 // with a slash, or is "na"; a message of protobuf begins with neither.
-func (s *stream) next() (used int) {
+func (s *Stream) next() (used int) {
 	size, n := protowire.ConsumeVarint(s.pending)
 	switch {
 	case n < 0:
@@ -88,7 +101,7 @@ func (s *stream) next() (used int) {
 		return 0
 	case size > 0 && (s.pending[n] == '/' || s.pending[n] == 'n'):
 		return s.token()
-	case size > messageMax, s.schema.name == nil && s.schema.parts == nil && !s.schema.frames:
+	case size > messageMax, !s.schema.counts():
 		s.dead = true
 		return 0
 	case s.schema.frames:
@@ -98,7 +111,7 @@ func (s *stream) next() (used int) {
 	return n
 }
 
-func (s *stream) token() (used int) {
+func (s *Stream) token() (used int) {
 	text, n := protowire.ConsumeBytes(s.pending)
 	if n < 0 {
 		s.dead = len(s.pending) > tokenMax
@@ -116,15 +129,15 @@ func (s *stream) token() (used int) {
 	return n
 }
 
-func (s *stream) end() {
+func (s *Stream) end() {
 	if s.schema.name != nil {
-		s.tap.count(s.protocol, s.schema.name(s.fields))
+		s.count(s.schema.name(s.fields), 1)
 	}
 	s.inside, s.fields = false, nil
 }
 
 // field consumes one field of a message, or the start of a large one.
-func (s *stream) field() (used int) {
+func (s *Stream) field() (used int) {
 	number, wire, n := protowire.ConsumeTag(s.pending)
 	if n < 0 {
 		s.dead = len(s.pending) >= varintMax
@@ -153,7 +166,7 @@ func (s *stream) field() (used int) {
 }
 
 // bytes takes a field that has a length, whose tag has n bytes.
-func (s *stream) bytes(number protowire.Number, n int) (used int) {
+func (s *Stream) bytes(number protowire.Number, n int) (used int) {
 	size, m := protowire.ConsumeVarint(s.pending[n:])
 	if m < 0 || size > uint64(s.left) {
 		s.dead = len(s.pending) >= n+varintMax || m > 0
@@ -164,11 +177,11 @@ func (s *stream) bytes(number protowire.Number, n int) (used int) {
 	switch {
 	case !counted:
 	case size > partMax:
-		s.tap.countPart(s.protocol, part, nil)
+		s.countPart(part, nil)
 	case len(s.pending) < whole:
 		return 0 // until it is all there
 	default:
-		s.tap.countPart(s.protocol, part, s.pending[n+m:whole])
+		s.countPart(part, s.pending[n+m:whole])
 	}
 	s.left -= whole
 	s.skip = int(size)
@@ -176,7 +189,7 @@ func (s *stream) bytes(number protowire.Number, n int) (used int) {
 }
 
 // countPart counts a message inside of another.
-func (t *Tap) countPart(protocol string, of schema, message []byte) {
+func (s *Stream) countPart(of schema, message []byte) {
 	fields := make(map[protowire.Number]uint64)
 	for len(message) > 0 {
 		number, wire, n := protowire.ConsumeTag(message)
@@ -193,12 +206,12 @@ func (t *Tap) countPart(protocol string, of schema, message []byte) {
 		case protowire.BytesType:
 			if part, counted := of.parts[number]; counted {
 				b, _ := protowire.ConsumeBytes(value)
-				t.countPart(protocol, part, b)
+				s.countPart(part, b)
 			}
 		}
 		message = message[n+m:]
 	}
 	if of.name != nil {
-		t.count(protocol, of.name(fields))
+		s.count(of.name(fields), 1)
 	}
 }

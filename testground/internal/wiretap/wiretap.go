@@ -12,7 +12,6 @@ package wiretap
 
 import (
 	"cmp"
-	"io"
 	"slices"
 	"sync"
 )
@@ -40,7 +39,7 @@ func New() *Tap {
 }
 
 // Stream returns a writer for the bytes of one direction of a stream, from its first byte on. It is for one goroutine.
-func (t *Tap) Stream() io.Writer { return &stream{tap: t} }
+func (t *Tap) Stream() *Stream { return &Stream{tap: t} }
 
 // Counts returns the counts, sorted by protocol and type.
 func (t *Tap) Counts() []Count {
@@ -55,8 +54,6 @@ func (t *Tap) Counts() []Count {
 	})
 	return list
 }
-
-func (t *Tap) count(protocol, name string) { t.add(protocol, name, 1) }
 
 func (t *Tap) add(protocol, name string, more int64) {
 	t.mu.Lock()
