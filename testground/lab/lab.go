@@ -18,7 +18,7 @@
 // # Seeds
 //
 // The seed decides the peers' keys, the topology, jitter, loss and each Rand. The flag -det also fixes the
-// order of goroutines, maps and select, so that a run repeats exactly.
+// order of goroutines, maps and select, and the random numbers that libraries draw, so that a run repeats exactly.
 package lab
 
 import (
@@ -47,6 +47,9 @@ type Scenario struct {
 	Params []Param
 	// Limit is the simulated time after which Run's context ends and the run fails. Default: one hour.
 	Limit time.Duration
+	// PeerMB is the memory that your code and data take for each peer, in MB. It adds to the estimate by which a run or
+	// a batch is refused that would not fit. Default: 0.
+	PeerMB float64
 	// Run is the script. No peer has started yet. The run fails if it returns an error.
 	Run func(ctx context.Context, net *Network) error
 }
@@ -78,8 +81,8 @@ func Main(scenarios ...Scenario) {
 
 // Test runs a scenario, and fails t if the scenario fails. Run may also call t.Error and t.Fatal.
 //
-// The flags are those of the command run: -peers, -seed, -set, -limit, -stall, -net, -real, -det and -schedule. The
-// environment variable LAB_FLAGS overrides them. Without -seed, each test draws a seed, and prints it with
+// The flags are those of the command run: -peers, -seed, -set, -limit, -stall, -net, -real, -logs, -trace, -det
+// and -schedule. The environment variable LAB_FLAGS overrides them. Without -seed, each test draws a seed, and prints it with
 // the command that replays it. With -det, the test is built again with a patched runtime and runs in a
 // child process. Under the race detector, Test sets GOMAXPROCS to 1.
 //
@@ -98,7 +101,10 @@ func (s Scenario) check() error {
 	if s.Run == nil {
 		return fmt.Errorf("scenario %q has no Run", s.Name)
 	}
-	taken := []string{"", "peers", "net", "client", "conns"}
+	if !(s.PeerMB >= 0) {
+		return fmt.Errorf("scenario %q has a PeerMB of %v", s.Name, s.PeerMB)
+	}
+	taken := []string{"", "peers", "net"}
 	for _, p := range s.inner().AllParams() {
 		if slices.Contains(taken, p.Name) || strings.Contains(p.Name, "=") {
 			return fmt.Errorf("scenario %q: the parameter name %q is taken or invalid", s.Name, p.Name)
@@ -110,6 +116,7 @@ func (s Scenario) check() error {
 
 func (s Scenario) inner() scenario.Scenario {
 	inner := scenario.Scenario{Name: s.Name, Doc: s.Doc, Peers: cmp.Or(s.Peers, 20), TimeMax: cmp.Or(s.Limit, time.Hour)}
+	inner.Foreign, inner.PeerMB = true, s.PeerMB
 	for _, p := range s.Params {
 		inner.Params = append(inner.Params, scenario.Param(p))
 	}

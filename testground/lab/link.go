@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -19,6 +20,15 @@ type Link struct {
 	Bucket int
 	// Shared lies between the link and the rest of the network. The zero value is none.
 	Shared Bottleneck
+
+	// Queue is how long a packet may wait in one first-in, first-out queue for each direction, as in most home routers.
+	// 0 is a fair queue up, and 100 ms down. Under -net quic it applies only to the uplink.
+	Queue time.Duration
+	// Burst is how many packets in a row are lost at a time. Their share stays Loss. 0 is one.
+	Burst int
+	// StayWarm keeps the peer's congestion windows over a pause, after which slow start otherwise begins again. Under
+	// -net mem and -net quic, connections always stay warm.
+	StayWarm bool
 }
 
 // Bottleneck is a link that several peers share, as in a home or an office. Peers whose [Link] has equal values share
@@ -34,13 +44,17 @@ type Bottleneck struct {
 func (p *Peer) Link() Link { return p.link }
 
 // SetLink changes the peer's link at once. A negative value, a Loss above 1, a Jitter or Queue above an hour, a Bucket
-// below 1500 bytes, or a Queue beside a Bucket fails the run.
+// below 1500 bytes, or a Queue beside a Bucket fails the run. So does a Queue or a Burst under -net mem.
 func (p *Peer) SetLink(l Link) {
 	line := fabric.Line{
 		Up: l.Up, Down: l.Down, Jitter: l.Jitter, Loss: l.Loss, NoInbound: l.NAT,
-		Bucket: l.Bucket, Shared: fabric.Bottleneck(l.Shared),
+		Bucket: l.Bucket, Shared: fabric.Bottleneck(l.Shared), Queue: l.Queue, Burst: l.Burst, StayWarm: l.StayWarm,
 	}
-	if err := line.Check(); err != nil {
+	err := line.Check()
+	if p.net.run.Net.Ideal() && (l.Queue > 0 || l.Burst > 1) {
+		err = errors.New("-net mem has no queues and no bursts of loss")
+	}
+	if err != nil {
 		p.net.run.Refuse(fmt.Errorf("set the link of %s: %w", p, err))
 		return
 	}

@@ -3,12 +3,14 @@ package lab
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
@@ -16,15 +18,17 @@ import (
 // Network is the peers of a run and the links between them. Add, StartNodes, StartHosts, Connect, the
 // partitions and Heal are for one goroutine at a time. The other methods are safe for concurrent use.
 type Network struct {
-	run   *scenario.Run
-	rand  *rand.Rand
-	sides int // how many sides have been cut off from each other and from side 0 so far
+	run    *scenario.Run
+	rand   *rand.Rand
+	groups [][]int // the sides of a partition that each of the fabric's groups is in; group 0 is in none
 
 	mu    sync.Mutex // guards peers
 	peers []*Peer
 }
 
-func newNetwork(r *scenario.Run) *Network { return &Network{run: r, rand: newRand(r.Net.Rand())} }
+func newNetwork(r *scenario.Run) *Network {
+	return &Network{run: r, rand: newRand(r.Net.Rand()), groups: [][]int{nil}}
+}
 
 // lockedSource makes a rand.Rand safe for concurrent use.
 type lockedSource struct {
@@ -91,15 +95,6 @@ func (n *Network) StartNodes(ctx context.Context, app App) error {
 	return Each(ctx, fresh, func(ctx context.Context, p *Peer) error { return p.Restart(ctx) })
 }
 
-// StartHosts starts each peer that has never started as a plain libp2p host; see [Peer.Host]. A host knows
-// no other peer, and has no limit on its connections.
-func (n *Network) StartHosts(ctx context.Context, app App) error {
-	return Each(ctx, n.fresh(), func(ctx context.Context, p *Peer) error {
-		p.open, p.app = func(ctx context.Context) error { return p.sim.StartGuest(ctx, p.openHost) }, app
-		return p.Restart(ctx)
-	})
-}
-
 func (n *Network) fresh() []*Peer {
 	return slices.DeleteFunc(n.Peers(), func(p *Peer) bool { return p.open != nil })
 }
@@ -111,31 +106,47 @@ func inner(peers []*Peer) (all []*sim.Peer) {
 	return all
 }
 
-// Connect connects the running peers in a random connected graph, each to about degree others.
+// Connect connects the running peers in a random connected graph, each to about degree others. A peer behind NAT
+// dials that many of those without NAT, who so get more connections.
 func (n *Network) Connect(ctx context.Context, degree int) error {
 	if degree < 1 {
 		return errors.New("connect peers: the degree must be at least 1")
 	}
-	return n.run.Net.Connect(ctx, n.run.Net.Regular(inner(n.Running()), degree))
+	pairs, err := n.run.Net.Dialable(inner(n.Running()), degree)
+	if err != nil {
+		return err
+	}
+	return n.run.Net.Connect(ctx, pairs)
 }
 
-// Partition cuts each side off from the other sides, and from the remaining peers. It replaces an earlier
-// partition, and outlasts restarts. Packets vanish silently, so connections break only after about 30 s.
+// Partition cuts each side off from the other sides, and from the remaining peers. A peer in several sides reaches all
+// of them. It replaces an earlier partition, and outlasts restarts. Packets vanish silently, so connections break only
+// after about 30 s.
 func (n *Network) Partition(sides ...[]*Peer) {
-	for ; n.sides < len(sides); n.sides++ {
-		for other := range n.sides + 1 {
-			n.run.Net.Fabric().SetCut(other, n.sides+1, fabric.Hold)
-		}
-	}
-	sideOf := make(map[*Peer]int)
+	sidesOf := make(map[*Peer][]int)
 	for i, side := range sides {
 		for _, p := range side {
-			sideOf[p] = i + 1
+			sidesOf[p] = append(sidesOf[p], i)
 		}
 	}
 	for _, p := range n.Peers() {
-		p.sim.SetGroup(sideOf[p])
+		p.sim.SetGroup(n.groupOf(sidesOf[p]))
 	}
+}
+
+// groupOf returns the fabric's group for the peers in some sides. A new one is cut off from those with no side in common.
+func (n *Network) groupOf(sides []int) int {
+	if known := slices.IndexFunc(n.groups, func(g []int) bool { return slices.Equal(g, sides) }); known >= 0 {
+		return known
+	}
+	group := len(n.groups)
+	for other, theirs := range n.groups {
+		if !slices.ContainsFunc(theirs, func(side int) bool { return slices.Contains(sides, side) }) {
+			n.run.Net.Fabric().SetCut(other, group, fabric.Hold)
+		}
+	}
+	n.groups = append(n.groups, sides)
+	return group
 }
 
 // PartitionOneWay loses the packets that the peers in from send to those in to; a peer in both counts as in
@@ -165,14 +176,20 @@ func (n *Network) Rand() *rand.Rand { return n.rand }
 // Elapsed returns the simulated time since the run began.
 func (n *Network) Elapsed() time.Duration { return n.run.Net.Age() }
 
-// Logf prints a line with the simulated time.
+// Logf prints a line with the simulated time, and adds it to the run's log.
 func (n *Network) Logf(format string, args ...any) { n.run.Logf(format, args...) }
 
 // Record adds a value about the whole network to a series, for summaries, reports and sweeps. The last word
 // of the name is the unit, if it is s, ms, bytes, mb, peers or share: "delivery_time_s". NaN and infinities
-// fail the run when it ends.
-func (n *Network) Record(series string, value float64) {
-	n.run.Measure.Add(series, n.Elapsed(), -1, value)
+// fail the run when it ends, and so does the very name of a series that the simulator records, such as peer_connections.
+func (n *Network) Record(series string, value float64) { n.record(series, -1, value) }
+
+func (n *Network) record(series string, peer int, value float64) {
+	if measure.OfSimulator(series) {
+		n.run.Refuse(fmt.Errorf("record %s: the simulator records a series of that name; choose another", series))
+		return
+	}
+	n.run.Measure.Add(series, n.Elapsed(), peer, value)
 }
 
 // Text returns a parameter. Reading an undeclared or malformed parameter, with this method or the next four,

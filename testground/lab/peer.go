@@ -3,16 +3,13 @@ package lab
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
@@ -54,24 +51,8 @@ func (p *Peer) Host() host.Host {
 	return g.host
 }
 
-// guest is a host that runs as a peer.
-type guest struct{ host host.Host }
-
-func (g guest) Host() host.Host { return g.host }
-func (g guest) Close() error    { return g.host.Close() }
-
-func (p *Peer) openHost(_ context.Context, s sim.Seat) (sim.Guest, error) {
-	h, err := libp2p.New(append(s.Options, libp2p.ConnectionManager(connmgr.NullConnMgr{}), libp2p.DisableMetrics(), libp2p.DisableRelay())...)
-	if err != nil {
-		return nil, err
-	}
-	// A connection's goroutines inherit the dialler's peer label, and recover no panic.
-	handle := h.Network().(*swarm.Swarm).StreamHandler()
-	h.Network().SetStreamHandler(func(s network.Stream) {
-		p.sim.Do(context.Background(), func(context.Context) { handle(s) })
-	})
-	return guest{h}, nil
-}
+// Logger returns the logger for your code on this peer. The flag -logs saves its records, with those of the peer's node.
+func (p *Peer) Logger() *slog.Logger { return p.sim.Logger() }
 
 // Go calls f in a new goroutine of the peer. In [Test], its panic fails only that test, while one after a
 // plain go statement ends the test binary.
@@ -82,10 +63,11 @@ func (p *Peer) Rand() *rand.Rand { return p.rand }
 
 // Record is [Network.Record] for a value about this peer.
 func (p *Peer) Record(series string, value float64) {
-	p.net.run.Measure.Add(series, p.net.Elapsed(), p.Number(), value)
+	p.net.record(series, p.Number(), value)
 }
 
 // Configure lets change edit the node's options before each start. Keep the addresses and the transport.
+// NoMultipath turns off its remedy for loss.
 func (p *Peer) Configure(change func(*node.Options)) { p.sim.Configure(change) }
 
 // SetSkew sets how far time.Now is ahead in the peer's goroutines. It fails without -det.
