@@ -117,10 +117,10 @@ func (s *Stream) token() (used int) {
 		s.dead = len(s.pending) > tokenMax
 		return 0
 	}
-	text = bytes.TrimSuffix(text, []byte("\n"))
+	text, isLine := bytes.CutSuffix(text, []byte("\n"))
 	switch {
 	case bytes.HasPrefix(text, []byte("/multistream/")) || string(text) == "na":
-	case bytes.HasPrefix(text, []byte("/")):
+	case bytes.HasPrefix(text, []byte("/")), isLine && s.protocol == "": // a user's protocol may lack the slash
 		s.protocol = string(text)
 		s.schema = s.tap.schemaOf(s.protocol)
 	default:
