@@ -14,7 +14,7 @@ import (
 )
 
 func main() {
-	lab.Main(lab.Scenario{Name: "idontwant", Doc: "gossipsub spreads large messages", Peers: 100, PeerMB: 15, Run: run, Params: []lab.Param{
+	lab.Main(lab.Scenario{Name: "idontwant", Doc: "gossipsub spreads large messages", Peers: 50, PeerMB: 12, Run: run, Params: []lab.Param{
 		{Name: "version", Default: "v1.2", Doc: "gossipsub v1.1, or v1.2 with IDONTWANT"},
 		{Name: "size", Default: "500000", Doc: "size of a message, bytes"},
 	}})
