@@ -45,6 +45,8 @@ type Run struct {
 	Real     bool              `json:"real,omitempty"`     // real time, so latencies include the machine's
 	Exact    bool              `json:"exact,omitempty"`    // deterministic, with the patched runtime
 	Schedule uint64            `json:"schedule,omitempty"` // of goroutines, if not the seed's own
+	Logs     string            `json:"logs,omitempty"`     // the peers of -logs
+	Traced   bool              `json:"traced,omitempty"`   // with -trace
 	Command  string            `json:"command"`            // repeats the run
 
 	Result string `json:"result"`

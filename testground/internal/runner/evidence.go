@@ -14,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// evidence says what a run records beside its script's log. It has no effect on the run.
+// evidence says what a run records beside its script's log. Recording changes the order of goroutines.
 type evidence struct {
 	logs  peerSet
 	trace bool
@@ -97,7 +97,7 @@ func (s *peerSet) String() string { return s.text }
 
 func (s *peerSet) Set(text string) error {
 	*s = peerSet{text: text}
-	if text == allPeers {
+	if text == allPeers || text == "" {
 		return nil
 	}
 	for part := range strings.SplitSeq(text, ",") {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"flag"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -234,6 +235,11 @@ func (c CLI) jobOf(run measure.Run) (Job, error) {
 	if run.Net == "" && !on.onMachines() {
 		j.Net = sim.NameMem // whatever the default is now
 	}
+	j.evidence.trace = run.Traced
+	if err := j.evidence.logs.Set(run.Logs); err != nil {
+		return Job{}, fmt.Errorf("read logs: %w", err)
+	}
+
 	maps.Copy(j.Values, run.Set)
 	maps.Copy(j.Values, j.differingParams(run))
 	return j, j.Check()
@@ -276,7 +282,7 @@ func (j Job) Record() measure.Run {
 	run := measure.Run{
 		Scenario: j.Scenario.Name, Peers: j.Peers, Seed: j.Seed, Set: j.Values, LimitS: j.limit.Seconds(),
 		Net: j.medium(), Real: j.real, Procs: j.procs, Exact: j.Exact, Schedule: j.schedule, Command: j.String(), Versions: Versions(),
-		Params: j.params(), Model: j.model(),
+		Params: j.params(), Model: j.model(), Logs: j.evidence.logs.text, Traced: j.evidence.trace,
 	}
 	if j.onMachines() {
 		run.Floor, run.Net, run.Exact = j.floor, "", true

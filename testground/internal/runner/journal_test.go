@@ -53,6 +53,9 @@ func TestEvidence(t *testing.T) {
 
 	run, values, err := measure.Load(dir)
 	must.Succeed(t, err)
+	if again := must.Get(c.jobOf(run)).String(); again != run.Command {
+		t.Errorf("%s replays as %s", run.Command, again)
+	}
 	for _, b := range run.Traffic.Protocols {
 		traced -= b.Out
 	}

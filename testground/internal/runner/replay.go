@@ -37,7 +37,13 @@ func (c CLI) replay(ctx context.Context, args []string) error {
 	if err != nil {
 		return Usagef("replay %s: %w", rest[0], err)
 	}
-	j.evidence = wanted
+	if given(set, "logs") {
+		j.evidence.logs = wanted.logs
+	}
+	if given(set, "trace") {
+		j.evidence.trace = wanted.trace
+	}
+
 	fmt.Fprintln(c.Errs, j)
 	c.tellChanges(run, j)
 	return c.runOne(ctx, j, o)
@@ -47,6 +53,9 @@ func (c CLI) replay(ctx context.Context, args []string) error {
 func (c CLI) tellChanges(run measure.Run, j Job) {
 	if run.Model != j.model() {
 		fmt.Fprintf(c.Errs, "the model of -net %s was revision %d and is now %d, so the figures will differ\n", j.medium(), run.Model, j.model())
+	}
+	if j.Exact && (run.Logs != j.evidence.logs.text || run.Traced != j.evidence.trace) {
+		fmt.Fprintln(c.Errs, "-logs or -trace differs from the saved run, and so will the order of goroutines")
 	}
 
 	params := j.params()

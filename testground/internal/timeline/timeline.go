@@ -3,16 +3,15 @@
 // Each peer is a process. A stream is a span under the name of its protocol. Each write and each arrival is a slice on
 // the thread of the other peer, and an arrow joins the two.
 //
-// Invariant: an event is one line of JSON, made without maps or reflection. Those draw on the runtime's random numbers,
-// and would change a deterministic run.
+// Invariant: an event is one line of JSON, so a timeline can end after any of them.
 package timeline
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"hash/fnv"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -101,12 +100,8 @@ func (s *Stream) emit(phase, name string, at time.Duration, format string, args 
 	s.Emit(fmt.Appendf(event, format+"}", args...))
 }
 
-// quote returns a string in JSON. Go quotes printable characters in the same way.
-func quote(text string) string {
-	return strconv.Quote(strings.Map(func(r rune) rune {
-		if !strconv.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, text))
+// quote returns a string in JSON.
+func quote(text string) []byte {
+	quoted, _ := json.Marshal(text) // no string fails
+	return quoted
 }
