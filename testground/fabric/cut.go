@@ -2,40 +2,6 @@ package fabric
 
 import "time"
 
-// Cut is the kind of partition between two groups of peers.
-type Cut int
-
-// The cuts.
-const (
-	Open Cut = iota // no partition
-	// Hold delays sent data, as TCP does: it arrives when the cut heals, unless the connection has timed out.
-	Hold
-	// Drop ends the connections at once, on both sides.
-	Drop
-	// OneWay is Hold for what the first group sends to the second. The other direction delivers, but
-	// gets no acknowledgements: its window fills, connections time out, and no dial succeeds.
-	OneWay
-)
-
-// Cuts holds the cut from each group to each other.
-type Cuts map[[2]int]Cut
-
-// Set replaces the cut between the groups a and b, in both directions.
-func (cs Cuts) Set(a, b int, c Cut) {
-	cs[[2]int{a, b}], cs[[2]int{b, a}] = c, c
-	if c == OneWay {
-		cs[[2]int{b, a}] = Open
-	}
-}
-
-// Between returns the cut that a packet meets.
-func (cs Cuts) Between(from, to int) Cut {
-	if from == to {
-		return Open
-	}
-	return cs[[2]int{from, to}]
-}
-
 // SetGroup puts a peer into a group; all begin in group 0.
 func (n *NIC) SetGroup(group int) {
 	f := n.f
@@ -68,7 +34,7 @@ func (f *Fabric) cut(a, b *NIC) Cut {
 func (f *Fabric) joined(a, b *NIC) bool { return f.cut(a, b) == Open && f.cut(b, a) == Open }
 
 // recheck applies the current cuts to the connections of n: it resets them, starts or cancels their timeout, and
-// resumes held frames.
+// resumes held segments.
 func (f *Fabric) recheck(n *NIC) {
 	now := time.Now()
 	for _, c := range n.inOrder() {
@@ -93,15 +59,15 @@ func (f *Fabric) recheck(n *NIC) {
 	}
 }
 
-// resume sends the frames and acknowledgements that a cut has held, if their way is open.
+// resume sends the segments and acknowledgements that a cut has held, if their way is open.
 func (c *conn) resume(now time.Time) {
 	if c.nic.f.cut(c.nic, c.remote.nic) != Open {
 		return
 	}
 	held := c.held
 	c.held = nil
-	for _, fr := range held {
-		c.travel(fr, now)
+	for _, seg := range held {
+		c.travel(seg, now)
 	}
 	if c.nic.f.o.Congestion {
 		c.nic.offer(c, now) // the acknowledgements that the cut has held count now

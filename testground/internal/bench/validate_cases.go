@@ -8,8 +8,8 @@ type workload struct {
 	values   map[string]string
 	time     metric
 	small    smaller
-	// unmodelled names what the real run has and the default network lacks. Such a row has no goal.
-	unmodelled string
+	// rough names what the default network models only roughly. Such a row may be off by roughFactor.
+	rough string
 }
 
 // workloads returns the rows of the validation table.
@@ -24,13 +24,17 @@ func workloads() []workload {
 		}
 	}
 	lossy := transfer("1 % of loss", values{"loss": "1%"})
-	lossy.unmodelled = "BBR"
+	lossy.rough = "BBR"
 
 	return []workload{
 		transfer("clean", nil),
 		transfer("300 ms", values{"rtt": "300ms"}),
 		lossy,
 		transfer("1 % of loss, multipath off", values{"loss": "1%", "multipath": "false"}),
+		{
+			name: "small messages beside a transfer", scenario: "chatter", peers: 3,
+			time: metric{series: "messages_time_s", figure: most, scale: 1}, small: smaller{3, with(smallFile, values{"count": "200"})},
+		},
 		{
 			name: "crowd, last peer", scenario: "flash-crowd", peers: 9,
 			time: last, small: smaller{3, smallFile},
