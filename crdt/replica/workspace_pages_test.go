@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -227,21 +226,6 @@ func TestUnfetchedWorkStaysPending(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestRemovalDialsAnAbsentMemberBriefly(t *testing.T) {
-	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
-		store := o.ann.quit()
-		o.bob.nic.Crash()
-		ann := o.dialling(1, store)
-		settle()
-
-		began := time.Now()
-		ann.dismiss(o.bob, nil)
-		if took := time.Since(began); took > 3*time.Second {
-			t.Errorf("the removal took %s", took)
-		}
-	})
 }
 
 func allocations(f func()) uint64 {

@@ -75,10 +75,8 @@ func (l *dialler) dialDue(online map[commit.Author]bool) (wait time.Duration) {
 
 	for _, dial := range dials {
 		m.o.Station.Background(func(ctx context.Context) {
-			began := time.Now()
 			err := m.locate(ctx, dial)
 			if err != nil && ctx.Err() == nil {
-				m.partners.noteAbsent(dial.To, began)
 				m.o.Set.Log.Debug("dial a member of a document", "member", dial.To, "err", err)
 			}
 			l.mu.Lock()

@@ -41,9 +41,8 @@ type partners struct {
 
 	mu       sync.Mutex // guards the following, and the fields of each partner; no other lock is taken under it
 	all      map[commit.Author]*partner
-	urgent   map[*mesh.Circle]bool       // circles with an edit that has missed a neighbour
-	absent   map[commit.Author]time.Time // when a failed dial of each began, unless it has connected since
-	lastNews time.Time                   // when news was last queued
+	urgent   map[*mesh.Circle]bool // circles with an edit that has missed a neighbour
+	lastNews time.Time             // when news was last queued
 }
 
 // partner is a connected member. An idle one has no goroutine but the reader of its feed.
@@ -65,7 +64,6 @@ type pullTask struct {
 }
 
 func (s *partners) init() {
-	s.absent = make(map[commit.Author]time.Time)
 	s.wake, s.all, s.urgent = make(chan struct{}, 1), make(map[commit.Author]*partner), make(map[*mesh.Circle]bool)
 }
 
@@ -84,7 +82,6 @@ func (s *partners) restart() {
 	s.restarted.Store(true)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	clear(s.absent)
 	for _, p := range s.all {
 		p.restart()
 	}
@@ -103,7 +100,6 @@ func (s *partners) get(id peer.ID) *partner {
 // of is get for a device. mu is held.
 func (s *partners) of(a commit.Author) *partner {
 	if s.all[a] == nil {
-		delete(s.absent, a)
 		s.all[a] = &partner{id: roster.Peer(a), author: a}
 		notify.Send(s.wake)
 	}

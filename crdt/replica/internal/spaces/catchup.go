@@ -32,9 +32,6 @@ import (
 // roundsMax limits the rounds in which members are asked, whose answers may name further ones.
 const roundsMax = 4
 
-// absentDialTime covers a handshake of four round trips of 400 ms, for a member who has just returned.
-const absentDialTime = 2 * time.Second
-
 // Depth says how hard a catch-up looks for commits.
 type Depth int
 
@@ -181,21 +178,11 @@ func (m *reporter) Dial(ctx context.Context) {
 	}
 }
 
-// dialFirst spares a member who is known to be away the search, which would delay every removal.
-func (m *reporter) dialFirst(ctx context.Context) {
-	if m.of.spaces.mesh.IsAbsent(m.device) {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, absentDialTime)
-		defer cancel()
-	}
-	m.Dial(ctx)
-}
-
 func (m *reporter) KeepAlive(ctx context.Context) { m.of.spaces.mesh.KeepAlive(ctx, m.device) }
 
 func (m *reporter) Ask(ctx context.Context) (online bool) {
 	if m.of.depth == AbsentToo {
-		m.dialFirst(ctx)
+		m.Dial(ctx)
 	}
 	if !m.isConnected() {
 		return false
