@@ -156,6 +156,7 @@ internet:
 # The simulated networks against real daemons; as root on an idle Linux machine. It takes half an hour, mostly waiting.
 .PHONY: validate
 validate: | dist
+	P2PNODE_LONG=1 $(GO) test -count=1 -timeout 30m ./testground/fabric -fabric.stress
 	$(GO) build -o dist/p2pnode ./cmd/p2pnode
 	$(GO) run ./testground validate $(SIZE) -daemon "$(CURDIR)/dist/p2pnode" -out dist/validation.md
 
@@ -290,6 +291,7 @@ habits: $(RELEASES)/p2pnode-0.3.0 $(RELEASES)/p2pnode-0.4.0 | dist
 workspaces: FIRST = $(shell date +%s)000
 workspaces: $(RELEASES)/p2pnode-0.4.0
 	$(GO) test -count=1 -timeout 1h -v ./crdt/replica/internal/workspace -seed $(FIRST) -histories $(call size,40,20000)
+	$(GO) test -count=1 -timeout 4h ./crdt/replica -run TestWorkspaceHistories -histories.first $(FIRST) -histories $(call size,20,20000)
 	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/workspaces -workspaces.docs $(call size,10,1000) \
 		-workspaces.0.4.0 "$(realpath $(RELEASES)/p2pnode-0.4.0)"
 
