@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -36,7 +37,7 @@ func denying(t *testing.T, rules ...string) lists {
 	if err := os.WriteFile(file, []byte(strings.Join(rules, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return lists{must.Get(denylist.Open(denylist.Options{Paths: []string{file}}))}
+	return lists{must.Get(denylist.Open(denylist.Options{Paths: []string{file}, Logger: slog.New(slog.DiscardHandler)}))}
 }
 
 const secret = "the denied bytes"
