@@ -275,7 +275,7 @@ func (f *Fabric) stall(loss float64, rtt time.Duration) (wait time.Duration) {
 // refusal returns the error of a dial to a port on which nobody listens.
 func (f *Fabric) refusal() error {
 	if f.o.Strict {
-		return os.NewSyscallError("connect", syscall.ECONNREFUSED)
+		return &os.SyscallError{Syscall: "connect", Err: syscall.ECONNREFUSED}
 	}
 	return errRefused
 }
