@@ -29,7 +29,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 	if err != nil {
 		return nil, err
 	}
-	d, b, created, err := r.ensureArchive(ctx, a, HideTickets(name))
+	d, b, created, err := r.ensureArchive(ctx, a, HideTickets(name), false)
 	if err != nil || created {
 		return d, err
 	}
@@ -47,8 +47,8 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 }
 
 // ensureArchive verifies an archive, and adds its document if that is new. Otherwise the caller must pass the candidate
-// to absorb.
-func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name string) (d *Doc, b *candidate.Candidate, created bool, err error) {
+// to absorb. An arriving document is only the first part of its history.
+func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name string, arriving bool) (d *Doc, b *candidate.Candidate, created bool, err error) {
 	if err := guardArchive(a, func() (err error) { b, err = candidate.FromArchive(r.set, a); return err }); err != nil {
 		return nil, nil, false, err
 	}
@@ -59,6 +59,7 @@ func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name st
 	if err != nil {
 		return nil, nil, false, err
 	}
+	h.Arriving = arriving
 	d, created, err = r.ensure(ctx, a.Doc, name, h)
 	if created {
 		err = candidate.SaveCheckpoints(context.WithoutCancel(ctx), &d.stored, b)

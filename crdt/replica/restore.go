@@ -31,17 +31,21 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 	if from == nil {
 		return nil, errors.New("restore document: the source document is nil")
 	}
+	arriving := from.place.IsArriving()
 	a, err := from.stored.Archive(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("restore %s: %w", from.id, err)
 	}
-	d, b, created, err := r.ensureArchive(ctx, a, o.Name)
+	d, b, created, err := r.ensureArchive(ctx, a, o.Name, arriving)
 	if err != nil {
 		return nil, err
 	}
 	if !created {
 		_, err = candidate.Absorb(stored.BlameArchive(ctx), &d.stored, "", b)
 		d.syncer.AnnounceSoon()
+	}
+	if err == nil && !arriving {
+		err = d.place.SetArrived(ctx)
 	}
 	if err == nil {
 		err = errors.Join(d.restoreRecords(ctx, from, o), r.addresses.Restore(ctx, from.replica.addresses, b.Core.Devices()))
@@ -52,9 +56,15 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 	return d, nil
 }
 
-// restoreRecords copies a document's records other than its history: dropped commits, rescues and, if o asks for them,
-// tickets.
+// restoreRecords copies a document's records other than its history: pending work, dropped commits, rescues and, if o
+// asks for them, tickets.
 func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) error {
+	if w := from.place.Indexed(); w != nil {
+		if err := w.CopyUnfetched(ctx, d.place); err != nil {
+			return err
+		}
+	}
+
 	turn, err := d.stored.TakeTurn(ctx) // the turn keeps out Forget, and a ticket that is being redeemed
 	if err != nil {
 		return err

@@ -155,6 +155,20 @@ func TestOwnerRemovesTheFounderWithTheKey(t *testing.T) {
 	})
 }
 
+// restored stops a person's device, restores its documents into an empty store, and starts the device on that.
+func (o *office) restored(n byte, p *person) *person {
+	backup := must.Get(replica.Open(o.ctx, replica.Options{Key: keyOf(n), Store: p.quit()}))
+	defer backup.Close()
+
+	store := memory()
+	target := must.Get(replica.Open(o.ctx, replica.Options{Key: keyOf(n), Store: store}))
+	for _, d := range backup.Docs() {
+		must.Get(target.Restore(o.ctx, d, replica.RestoreOptions{Name: d.Name()}))
+	}
+	target.Close()
+	return o.person(n, replica.Options{Store: store})
+}
+
 func TestPageThatIsArrivingSaysSo(t *testing.T) {
 	const entries = 12
 	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
@@ -174,9 +188,9 @@ func TestPageThatIsArrivingSaysSo(t *testing.T) {
 		}
 		o.bob.hasPending("journal:fetch ")
 
-		// Neither a restart nor a second device makes the part pass for the whole.
+		// Neither a restart, a restore nor a second device makes the part pass for the whole.
 		offline(o.ann)
-		bob := o.person(2, replica.Options{Store: o.bob.quit()})
+		bob := o.restored(2, o.bob)
 		o.cem.SetOnline(true)
 		o.connect(bob, o.cem, o.ann)
 		settle()
@@ -212,7 +226,7 @@ func TestUnfetchedWorkStaysPending(t *testing.T) {
 				o.cem.nic.Crash()
 				o.ann.SetOnline(true)
 				o.ann.dismiss(o.bob, nil)
-				o.ann = o.person(1, replica.Options{Store: o.ann.quit()})
+				o.ann = o.restored(1, o.ann)
 				must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{}))
 				o.ann.hasPending("acme:work p0:work plan:work ")
 

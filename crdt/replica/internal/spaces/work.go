@@ -75,6 +75,33 @@ func (w *Workspace) RecordUnfetched(ctx context.Context, c *CatchUp, leaving ros
 	return w.index.set.Store.ReplaceUnfetched(ctx, w.index.id, old, now)
 }
 
+// CopyUnfetched gives the records that still hold to the same index in another replica.
+func (w *Workspace) CopyUnfetched(ctx context.Context, to *Doc) error {
+	records, err := w.index.set.Store.Unfetched(ctx, w.index.id)
+	if err != nil {
+		return err
+	}
+	records = slices.DeleteFunc(records, func(u store.Unfetched) bool { return w.Team().LetsWrite(u.Device, u.Amendments) })
+
+	turn, err := to.stored.TakeTurn(ctx) // the turn keeps out Forget
+	if err != nil {
+		return err
+	}
+	defer turn.End()
+
+	// Each replica numbers the amendments as they arrive, so there only a grant after the latest one can end a record.
+	err = turn.Use(ctx, func(s *stored.State) error {
+		for i := range records {
+			records[i].Amendments = s.Core.AmendmentCount() - 1
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return to.set.Store.ReplaceUnfetched(ctx, to.id, nil, records)
+}
+
 // pendingWork returns the documents of those records that still hold.
 func (w *Workspace) pendingWork(ctx context.Context, l *workspace.Listing) (list []PendingDoc, _ error) {
 	records, err := w.index.set.Store.Unfetched(ctx, w.index.id)
