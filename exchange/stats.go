@@ -33,6 +33,8 @@ type MemberStats = swarm.PeerStats
 // Progress is a snapshot of a session.
 type Progress struct {
 	Blocks, Bytes int64 // received
+	// Arriving is the bytes that have come of blocks that are not whole yet, and so not verified.
+	Arriving int64
 	// Leaves is the number of leaves in the fetched DAG, once known, and LeavesHere the number
 	// present.
 	Leaves, LeavesHere int
