@@ -22,6 +22,10 @@ type Stats struct {
 	Lost     int64
 	Received int64
 
+	// Segments counts the packets that have brought data, also those that wait behind a lost one and are not yet in
+	// Received. Only Linux's TCP reports it.
+	Segments int64
+
 	// Timeouts is how many retransmissions in a row have gone unanswered. Only Linux's TCP reports it.
 	Timeouts int
 }

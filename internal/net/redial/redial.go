@@ -24,6 +24,8 @@ import (
 const (
 	// Pause lies between two dials of a lost peer.
 	Pause = time.Second
+	// DialTimeMax bounds a dial on the slowest line. A node's host gives up a silent address much sooner.
+	DialTimeMax = time.Minute
 	// dialTime bounds a dial. Handshakes repeat their first packet ever more rarely, so a new dial notices sooner
 	// than an old one that the path is back.
 	dialTime = 5 * time.Second

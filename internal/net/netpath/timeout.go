@@ -1,0 +1,64 @@
+package netpath
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+const (
+	// answerTrips is how many round trips an answer may take: its own, and three until a lost packet is sent again.
+	answerTrips = 4
+	// busyTimeMax is how long an answer may wait behind other data. At 64 kbit/s that is about 1 MiB.
+	busyTimeMax = 2 * time.Minute
+)
+
+// Timeout returns how long the path may be silent, if the peer itself may take base to answer.
+func (e Estimate) Timeout(base time.Duration) time.Duration { return base + answerTrips*e.RTT }
+
+// WithTimeout is context.WithTimeout for an answer of a connected peer. The context ends once nothing has moved on the
+// path for a whole [Estimate.Timeout], and at the latest busyTimeMax after base. Its Deadline is that latest time.
+// Pass errors through [Err].
+func WithTimeout(ctx context.Context, h host.Host, p peer.ID, base time.Duration) (context.Context, context.CancelFunc) {
+	before, since := Of(h, p), time.Now()
+	return WithExtension(ctx, before.Timeout(base), base+busyTimeMax, func() time.Duration {
+		now := Of(h, p)
+		if now.MovedSince(before) {
+			before, since = now, time.Now()
+		}
+		return now.Timeout(base) - time.Since(since)
+	})
+}
+
+// WithExtension returns a context that times out after first, unless more then grants further time, and so on up to
+// most in all. The calls of more do not overlap.
+func WithExtension(ctx context.Context, first, most time.Duration, more func() time.Duration) (context.Context, context.CancelFunc) {
+	ctx, release := context.WithTimeout(ctx, most)
+	inner, expire := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(first, func() {
+		defer expire(context.DeadlineExceeded)
+		for left := more(); left > 0; left = more() {
+			select {
+			case <-time.After(left):
+			case <-inner.Done():
+				return
+			}
+		}
+	})
+	return inner, func() { timer.Stop(); release() }
+}
+
+// Err returns the error of a call that ran under a context of this package. Such a context times out by cancellation,
+// so Err replaces context.Canceled with context.DeadlineExceeded where that was the cause.
+func Err(ctx context.Context, err error) error {
+	if errors.Is(err, context.Canceled) && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		step := strings.TrimSuffix(err.Error(), context.Canceled.Error())
+		return fmt.Errorf("%s%w", step, context.DeadlineExceeded)
+	}
+	return err
+}
