@@ -17,8 +17,10 @@
 // # Reading the code
 //
 // Read topic.go first, which follows a message from Publish through validation. gossip.go configures and starts
-// pubsub. pubsub only talks to connected peers, so the package adds two things:
+// pubsub, to which the package adds three things:
 //
+//   - Economy chooses recipients. An author floods as far as its uplink allows (flood.go), and announcements go to the
+//     members that need them (announce.go) or are near (shortcut.go).
 //   - Discovery keeps members connected. The tracer reports members that come and go (presence.go), and a book on
 //     disk remembers a few of each topic (members.go). The discoverer redials them (discovery.go) and searches the
 //     Finder for more (search.go), on the schedule of internal/discovery.
@@ -47,6 +49,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
@@ -115,6 +118,9 @@ type Options struct {
 	Finder Finder
 	// Pacer rate-limits the searches that are repeated long after a join. nil means no limit.
 	Pacer Pacer
+	// Uplink returns the rate at which the host can send, in bytes per second. Publish sends a message to as many members
+	// as half a second allows, and at least to the mesh. It must not block. nil, or a result of 0, means 20 Mbit/s.
+	Uplink func() int64
 	// Logger receives background events. nil discards them.
 	Logger *slog.Logger
 }
@@ -131,6 +137,9 @@ type Gossip struct {
 	tracer     *tracer
 	discoverer *discoverer
 	streams    *streams
+	announcer  *announcer
+
+	floodBudget *rate.Limiter // in bytes; only pubsub's goroutine uses it
 
 	started, ended chan struct{}
 	calls          lifetime.Lifetime // closed with ErrStopped when Run ends
@@ -143,6 +152,7 @@ type Gossip struct {
 	spawn         func(func(context.Context)) // starts a goroutine that Run waits for; nil unless running
 	createPubSub  func() (*pubsub.PubSub, error)
 	pubsub        *pubsub.PubSub // nil before the first topic
+	batcher       *batcher       // likewise
 	pubsubStarted time.Time      // when pubsub was set
 }
 
@@ -165,6 +175,8 @@ func New(h host.Host, o Options) (*Gossip, error) {
 	}
 	prefix := "/p2pnode/" + o.Network + "/"
 	y := newTracer(prefix, fault.Tee(o.OnFault, fault.Only(fault.GossipInvalid, o.Invalid)))
+	announcer := &announcer{host: h, tracer: y, wake: make(chan struct{}, 1), large: make(chan recent, largeMax)}
+	y.onMessage = announcer.add
 	return &Gossip{
 		host:       h,
 		o:          o,
@@ -172,6 +184,7 @@ func New(h host.Host, o Options) (*Gossip, error) {
 		tracer:     y,
 		discoverer: newDiscoverer(h, o, y),
 		streams:    newStreams(h, y),
+		announcer:  announcer,
 		started:    make(chan struct{}),
 		ended:      make(chan struct{}),
 		topics:     make(map[string]*Topic),
@@ -252,6 +265,13 @@ func (g *Gossip) startPubSub() error {
 		return fmt.Errorf("start gossipsub: %w", err)
 	}
 	g.pubsub, g.pubsubStarted = ps, time.Now()
+
+	out := &batcher{pubsub: ps, turn: make(chan struct{}, 1)}
+	g.batcher = out
+	if g.spawn != nil {
+		g.spawn(func(ctx context.Context) { g.announcer.run(ctx, out) })
+		g.spawn(func(ctx context.Context) { g.announcer.runShortcuts(ctx, out) })
+	}
 	return nil
 }
 
@@ -295,17 +315,23 @@ func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
 		pubsub.WithMaxMessageSize(PlainSizeMax+envelopeSizeMax),
 		pubsub.WithMaxControlMessageSize(frameSizeMax),
 		pubsub.WithSubscriptionFilter(g.tracer),
-		pubsub.WithAppSpecificRpcInspector(g.dropRestartEffects),
+		pubsub.WithAppSpecificRpcInspector(g.inspect),
 		pubsub.WithRawTracer(g.tracer),
 		pubsub.WithGossipSubParams(meshParams()),
 		pubsub.WithPeerScore(peerScore(g.o.Score), scoreThresholds()),
 		pubsub.WithPeerGater(pubsub.DefaultPeerGaterParams()),
-		// Own messages go to every known member of the topic. Otherwise peers that join the mesh a moment later
-		// would miss them.
-		pubsub.WithFloodPublish(true),
+		pubsub.WithFloodPublish(true), // as far as flood.go allows
 		pubsub.WithLogger(g.o.Logger),
 		pubsub.WithRPCLogger(g.o.Logger),
 	)
+}
+
+// inspect sees each incoming RPC before pubsub does.
+func (g *Gossip) inspect(from peer.ID, rpc *pubsub.RPC) error {
+	if len(rpc.GetControl().GetIwant()) > 0 {
+		g.tracer.noteRequest(from)
+	}
+	return g.dropRestartEffects(from, rpc)
 }
 
 // resetStreams resets pubsub's streams and refuses new ones. Their readers would otherwise live as long

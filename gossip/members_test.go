@@ -171,7 +171,7 @@ func FuzzPage(f *testing.F) {
 func TestEnteringAgainNotesNobody(t *testing.T) {
 	y := newTracer("", nil)
 	y.OnNewOutboundStream("member", "")
-	y.peers["member"].topics["news"] = struct{}{}
+	y.peers["member"].topics["news"] = membership{}
 	for _, want := range []int{1, 0} {
 		y.enter("news")
 		if news := y.takePresence(); len(news.met) != want || len(news.entered) != 1 {

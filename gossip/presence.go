@@ -128,7 +128,7 @@ func (y *tracer) peerLost(p peer.ID) {
 	delete(y.peers, p)
 	for topic, at := range a.left {
 		if time.Since(at) < goodbyeTime {
-			a.topics[topic] = struct{}{}
+			a.topics[topic] = membership{}
 		}
 	}
 	why := discovery.Heard

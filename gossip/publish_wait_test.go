@@ -16,11 +16,16 @@ import (
 
 // pairOf runs gossip on two hosts, 20 ms apart.
 func pairOf(t *testing.T, try func(t *testing.T, a, b *Gossip)) {
+	groupOf(t, 2, func(t *testing.T, all []*Gossip) { try(t, all[0], all[1]) })
+}
+
+// groupOf is pairOf for any number of peers.
+func groupOf(t *testing.T, size int, try func(t *testing.T, all []*Gossip)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := fabric.New(fabric.Options{Latency: func(a, b netip.Addr) time.Duration { return 20 * time.Millisecond }, Seed: 1})
 		defer f.Close()
-		var both []*Gossip
-		for i := range 2 {
+		var all []*Gossip
+		for i := range size {
 			h := memoryHost(t, f, i)
 			defer h.Close()
 			g, err := New(h, Options{})
@@ -36,9 +41,9 @@ func pairOf(t *testing.T, try func(t *testing.T, a, b *Gossip)) {
 					t.Error(err)
 				}
 			}()
-			both = append(both, g)
+			all = append(all, g)
 		}
-		try(t, both[0], both[1])
+		try(t, all)
 	})
 }
 

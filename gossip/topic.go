@@ -241,7 +241,7 @@ func (t *Topic) publish(ctx context.Context, data []byte) error {
 	defer end()
 
 	t.gossip.life.Lock()
-	inner, started := t.inner, t.gossip.pubsubStarted
+	inner, started, out := t.inner, t.gossip.pubsubStarted, t.gossip.batcher
 	t.gossip.life.Unlock()
 	if inner == nil {
 		return ErrClosed // before gossip ran
@@ -258,7 +258,11 @@ func (t *Topic) publish(ctx context.Context, data []byte) error {
 		return err
 	}
 
-	err = inner.Publish(ctx, data, pubsub.WithValidatorData(verdict))
+	var batch pubsub.MessageBatch
+	err = inner.AddToBatch(ctx, &batch, data, pubsub.WithValidatorData(verdict))
+	if err == nil {
+		err = out.send(ctx, &batch, t.gossip.flood)
+	}
 	switch {
 	case err == nil:
 		return nil

@@ -23,8 +23,9 @@ const peersMax = 8192
 // discoverer (presence.go), and bounds how many topics each peer can make this one remember. pubsub's own filter
 // bounds only how many one RPC can name.
 type tracer struct {
-	prefix  string     // of this network's topics; those of other networks are ignored
-	onFault fault.Func // may be nil
+	prefix    string     // of this network's topics; those of other networks are ignored
+	onFault   fault.Func // may be nil
+	onMessage func(m *pb.Message, via peer.ID)
 
 	delivered, duplicate, rejected, undelivered, unsent atomic.Uint64
 
@@ -40,13 +41,15 @@ type tracer struct {
 
 // peerState is the tracer's record of one peer.
 type peerState struct {
-	topics map[string]struct{}  // its subscriptions
-	meshes map[string]struct{}  // topics in whose mesh it is
-	left   map[string]time.Time // when it unsubscribed from topics of this peer
+	protocol protocol.ID
+	asked    time.Time             // for a message, the last time
+	topics   map[string]membership // its subscriptions
+	meshes   map[string]struct{}   // topics in whose mesh it is
+	left     map[string]time.Time  // when it unsubscribed from topics of this peer
 }
 
 func newPeerState() peerState {
-	return peerState{make(map[string]struct{}), make(map[string]struct{}), make(map[string]time.Time)}
+	return peerState{topics: make(map[string]membership), meshes: make(map[string]struct{}), left: make(map[string]time.Time)}
 }
 
 var (
@@ -105,7 +108,7 @@ func (y *tracer) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpt
 			if len(a.topics) >= TopicsMax && countSameKind(a.topics, topic) >= TopicsMax {
 				continue
 			}
-			a.topics[topic] = struct{}{}
+			a.topics[topic] = membership{}
 		}
 		kept[n] = s
 		n++
@@ -135,12 +138,15 @@ func (y *tracer) stats() Stats {
 }
 
 // OnNewOutboundStream starts tracking a peer.
-func (y *tracer) OnNewOutboundStream(p peer.ID, _ protocol.ID) {
+func (y *tracer) OnNewOutboundStream(p peer.ID, id protocol.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	if _, known := y.peers[p]; !known {
-		y.peers[p] = newPeerState()
+	a, known := y.peers[p]
+	if !known {
+		a = newPeerState()
 	}
+	a.protocol = id
+	y.peers[p] = a
 	y.signalHello()
 }
 
@@ -167,8 +173,11 @@ func (y *tracer) Prune(p peer.ID, topic string) {
 	delete(y.peers[p].meshes, topic)
 }
 
-// DeliverMessage counts.
-func (y *tracer) DeliverMessage(*pubsub.Message) { y.delivered.Add(1) }
+// DeliverMessage counts another peer's message, and passes it on.
+func (y *tracer) DeliverMessage(m *pubsub.Message) {
+	y.delivered.Add(1)
+	y.onMessage(m.Message, m.ReceivedFrom)
+}
 
 // RejectMessage counts, and reports the sender if it is certainly at fault: see Options.OnFault.
 func (y *tracer) RejectMessage(m *pubsub.Message, reason string) {

@@ -195,6 +195,7 @@ func (n *Node) openGossip(ctx context.Context, o Options) (err error) {
 		Store:   n.state,
 		Finder:  n.dht,
 		Pacer:   n.dht,
+		Uplink:  func() int64 { return n.exchange.Limits().UpBytesPerSec }, // the exchange opens before gossip runs
 		Logger:  o.Logger,
 	}
 	if n.gossip, err = gossip.New(n.border.Inside(n.host), g); err != nil {

@@ -58,7 +58,7 @@ func runChatter(ctx context.Context, r *Run) error {
 	}
 
 	underWay := semaphore.NewWeighted(chatterAhead)
-	publish, err := r.listen(ctx, peers[:2], 1, func(p *sim.Peer, _ []byte, _ peer.ID) {
+	publish, err := r.listen(ctx, newsName, peers[:2], 1, func(p *sim.Peer, _ []byte, _ peer.ID) {
 		if p == listener {
 			underWay.Release(1)
 		}

@@ -93,7 +93,7 @@ func (o ours) Listen(topic string, hear func(data []byte, via peer.ID)) (publish
 
 // subscribe is Listen with a validator, which may be nil.
 func (o ours) subscribe(topic string, validate nodegossip.Validator, hear func([]byte, peer.ID)) (publishing, error) {
-	t, err := o.node.Gossip().Join(topic, validate)
+	t, err := o.join(topic, validate)
 	if err != nil {
 		return nil, err
 	}
@@ -112,6 +112,13 @@ func (o ours) subscribe(topic string, validate nodegossip.Validator, hear func([
 		}
 	}()
 	return t.Publish, nil
+}
+
+func (o ours) join(topic string, validate nodegossip.Validator) (*nodegossip.Topic, error) {
+	if topic == plainName {
+		return o.node.Gossip().JoinPlain(topic)
+	}
+	return o.node.Gossip().Join(topic, validate)
 }
 
 func (o ours) Repeated() uint64 { return o.node.Stats().Gossip.Duplicate }

@@ -61,7 +61,7 @@ func runComebackGossip(ctx context.Context, r *Run) error {
 
 	g := &spread{r: r, sent: make(map[int]time.Time), hops: make(map[int]map[peer.ID]int)}
 	err = c.during(ctx, func() error {
-		publish, err := r.listen(ctx, honest, r.Int("degree"), g.heard)
+		publish, err := r.listen(ctx, newsName, honest, r.Int("degree"), g.heard)
 		time.Sleep(settleTime)
 		for m := 0; m < messages && err == nil; m++ {
 			from := m % len(honest)

@@ -5,11 +5,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	nodegossip "github.com/p2pnode/p2pnode/gossip"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
@@ -17,6 +19,9 @@ import (
 const (
 	meshTime      = 15 * time.Second // for meshes to form
 	spreadTimeMax = 15 * time.Second // of the last message
+
+	// plainName is the topic that our nodes join as a plain one, since only those carry large messages.
+	plainName = "bulk"
 )
 
 // gossip: peers broadcast messages, and the run measures how they spread.
@@ -26,7 +31,7 @@ var gossip = Scenario{
 	Params: []Param{
 		{"degree", "10", "minimum connections per peer"},
 		{"messages", "20", "messages that random peers publish, one per second"},
-		{"size", "1024", "message size, bytes"},
+		{"size", "1024", "message size, bytes; above 64 KiB the topic is a plain one"},
 		rampParam, connsParam,
 	},
 	Run: runGossip,
@@ -35,7 +40,11 @@ var gossip = Scenario{
 func runGossip(ctx context.Context, r *Run) error {
 	degree, messages, size := r.Int("degree"), r.Int("messages"), r.Int("size")
 	g := &spread{r: r, sent: make(map[int]time.Time), hops: make(map[int]map[peer.ID]int)}
-	publish, err := r.listeners(ctx, degree, g.heard)
+	topic := newsName
+	if size > nodegossip.DataSizeMax {
+		topic = plainName
+	}
+	publish, err := r.listeners(ctx, topic, degree, g.heard)
 	if err != nil {
 		return err
 	}
@@ -52,7 +61,7 @@ func runGossip(ctx context.Context, r *Run) error {
 }
 
 // listeners starts all peers, and has them listen; see listen.
-func (r *Run) listeners(ctx context.Context, degree int, heard hearing) (publish []publishing, err error) {
+func (r *Run) listeners(ctx context.Context, topic string, degree int, heard hearing) (publish []publishing, err error) {
 	if err := r.Populate(); err != nil {
 		return nil, err
 	}
@@ -61,7 +70,7 @@ func (r *Run) listeners(ctx context.Context, degree int, heard hearing) (publish
 	if err := r.startOver(ctx, r.Duration(rampParam.Name), peers); err != nil {
 		return nil, err
 	}
-	return r.listen(ctx, peers, degree, heard)
+	return r.listen(ctx, topic, peers, degree, heard)
 }
 
 type (
@@ -73,14 +82,14 @@ type (
 
 // listen connects each of the peers to about degree others, and subscribes them to one topic. publish has each peer's
 // function for publishing there.
-func (r *Run) listen(ctx context.Context, peers []*sim.Peer, degree int, heard hearing) (publish []publishing, err error) {
+func (r *Run) listen(ctx context.Context, topic string, peers []*sim.Peer, degree int, heard hearing) (publish []publishing, err error) {
 	if err := r.Net.Connect(ctx, r.Net.Regular(peers, degree)); err != nil {
 		return nil, err
 	}
 	publish = make([]publishing, len(peers))
 	return publish, sim.Each(ctx, peers, func(_ context.Context, p *sim.Peer) (err error) {
 		hear := func(data []byte, via peer.ID) { heard(p, data, via) }
-		publish[p.Number()], err = running[speaker](p).Listen(newsName, hear)
+		publish[p.Number()], err = running[speaker](p).Listen(topic, hear)
 		return err
 	})
 }
@@ -158,6 +167,10 @@ func (g *spread) measure(before measure.Bytes, deliveries, size int) {
 	}
 	g.r.Measure.Add("sent_copies_per_delivery", at, -1, float64(now.Out-before.Out)/float64(max(size, 1))/n)
 	g.r.Measure.Add("messages_per_delivery", at, -1, float64(now.Writes-before.Writes)/n)
+	sizes := g.r.Net.PartSizes()
+	for _, kind := range []string{"message", "IHAVE", "IWANT", "IDONTWANT"} { // none is sent before the first broadcast
+		g.r.Measure.Add(strings.ToLower(kind)+"_copies_per_delivery", at, -1, float64(sizes[kind])/float64(max(size, 1))/n)
+	}
 }
 
 // fanout is the number of peers to which each forwards a message: the degree of gossipsub's mesh.

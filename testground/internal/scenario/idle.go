@@ -34,7 +34,7 @@ func runIdle(ctx context.Context, r *Run) error {
 	if messages < 0 || last <= 0 {
 		return fmt.Errorf("idle: %d messages a minute for %v, want 0 or more for some time", messages, last)
 	}
-	publish, err := r.listeners(ctx, r.Int("degree"), func(*sim.Peer, []byte, peer.ID) {})
+	publish, err := r.listeners(ctx, newsName, r.Int("degree"), func(*sim.Peer, []byte, peer.ID) {})
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func runMuteMesh(ctx context.Context, r *Run) error {
 		return err
 	}
 	g := &spread{r: r, sent: make(map[int]time.Time), hops: make(map[int]map[peer.ID]int)}
-	publish, err := r.listen(ctx, honest, r.Int("degree"), g.heard)
+	publish, err := r.listen(ctx, newsName, honest, r.Int("degree"), g.heard)
 	if err != nil {
 		return err
 	}

@@ -104,6 +104,9 @@ func (n *Network) Age() time.Duration { return time.Since(n.began) }
 // encrypted.
 func (n *Network) Messages() []wiretap.Count { return n.tap.Counts() }
 
+// PartSizes returns the bytes sent so far in each part of gossipsub's and bitswap's messages, such as IHAVE.
+func (n *Network) PartSizes() map[string]int64 { return n.tap.PartSizes() }
+
 // Rand is the source of every random choice about the network.
 func (n *Network) Rand() *rand.Rand { return n.rng }
 

@@ -177,19 +177,19 @@ func (s *Stream) bytes(number protowire.Number, n int) (used int) {
 	switch {
 	case !counted:
 	case size > partMax:
-		s.countPart(part, nil)
+		s.countPart(part, nil, int(size))
 	case len(s.pending) < whole:
 		return 0 // until it is all there
 	default:
-		s.countPart(part, s.pending[n+m:whole])
+		s.countPart(part, s.pending[n+m:whole], int(size))
 	}
 	s.left -= whole
 	s.skip = int(size)
 	return n + m
 }
 
-// countPart counts a message inside of another.
-func (s *Stream) countPart(of schema, message []byte) {
+// countPart counts a message inside of another. A large one comes with its size alone.
+func (s *Stream) countPart(of schema, message []byte, size int) {
 	fields := make(map[protowire.Number]uint64)
 	for len(message) > 0 {
 		number, wire, n := protowire.ConsumeTag(message)
@@ -206,12 +206,14 @@ func (s *Stream) countPart(of schema, message []byte) {
 		case protowire.BytesType:
 			if part, counted := of.parts[number]; counted {
 				b, _ := protowire.ConsumeBytes(value)
-				s.countPart(part, b)
+				s.countPart(part, b, len(b))
 			}
 		}
 		message = message[n+m:]
 	}
 	if of.name != nil {
-		s.count(of.name(fields), 1)
+		name := of.name(fields)
+		s.count(name, 1)
+		s.tap.addSize(name, size)
 	}
 }

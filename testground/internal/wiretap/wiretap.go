@@ -12,6 +12,7 @@ package wiretap
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 )
@@ -31,11 +32,12 @@ type Tap struct {
 
 	mu     sync.Mutex // guards the following
 	counts map[kind]int64
+	sizes  map[string]int64 // by type
 }
 
 // New returns a tap that has counted nothing.
 func New() *Tap {
-	return &Tap{gossipsub: gossipsub(), bitswap: bitswap(), counts: make(map[kind]int64)}
+	return &Tap{gossipsub: gossipsub(), bitswap: bitswap(), counts: make(map[kind]int64), sizes: make(map[string]int64)}
 }
 
 // Stream returns a writer for the bytes of one direction of a stream, from its first byte on. It is for one goroutine.
@@ -59,4 +61,17 @@ func (t *Tap) add(protocol, name string, more int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.counts[kind{protocol, name}] += more
+}
+
+// PartSizes returns the bytes of each type that is a part of a larger message, as those of gossipsub and bitswap are.
+func (t *Tap) PartSizes() map[string]int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.sizes)
+}
+
+func (t *Tap) addSize(name string, size int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sizes[name] += int64(size)
 }
