@@ -271,3 +271,20 @@ func TestSecondDemotionKeepsOrNamesRestoredWork(t *testing.T) {
 		o.ann.hasWork("acme/plan")
 	})
 }
+
+// Cem has the demotion in the index, but not the page with the work that it has kept.
+func TestRemovalWaitsForTheWorkThatADemotionHasKept(t *testing.T) {
+	inOffice(t, commit.Write, commit.Manage, func(t *testing.T, o *office) {
+		offline(o.cem)
+		o.bob.work(10, "acme/plan")
+		must.Get(o.ann.acme().Index().SetRole(o.ctx, o.bob.Author(), commit.Read))
+		o.ann.carry("acme", o.cem)
+
+		o.cem.dismiss(o.bob, nil)
+		o.cem.hasPending("plan:manager ")
+		o.cem.SetOnline(true)
+		settle()
+		o.cem.hasPending("")
+		o.cem.hasWork("acme/plan")
+	})
+}

@@ -225,6 +225,7 @@ type Work struct {
 	doc, last commit.ID
 	gen       uint64 // of last
 	device    commit.Author
+	role      commit.Role // of the device in the document
 }
 
 // WorkOf returns the work in a document that the removal or demotion of some devices is to keep.
@@ -236,11 +237,12 @@ func WorkOf(core *crdt.Doc, leaving roster.List) (list []Work) {
 	}
 	for id, gen := range core.Gens() {
 		if author, _ := core.AuthorOf(id); leaving.Has(author) && !locked[id] {
-			last[author] = Work{core.ID(), id, gen, author}
+			last[author] = Work{doc: core.ID(), last: id, gen: gen, device: author}
 		}
 	}
 	for _, m := range leaving {
 		if w, ok := last[m.Card.Device]; ok {
+			w.role = core.Role(w.device)
 			list = append(list, w)
 		}
 	}
@@ -255,21 +257,35 @@ func LocksWork(core *crdt.Doc, leaving roster.List) bool {
 	})
 }
 
-// Keep enters work in an index, in place of the earlier entries about these devices, whose commits may be compacted.
+// Keep enters work in an index, in place of the earlier entries about these devices, which a writer may have forged.
+// But a reader's entry is that of its demotion, and may name work that has yet to arrive. It stays unless the demotion
+// has reached the document.
 func (l *Listing) Keep(tx *crdt.Tx, leaving roster.List, work []Work) {
-	for doc, devices := range l.allKept() {
+	type place struct{ doc, device string }
+	isDemoted := make(map[place]bool)
+	for _, w := range work {
+		isDemoted[place{w.doc.String(), w.device.String()}] = w.role < commit.Write
+	}
+
+	stays := make(map[place]bool)
+	for doc, entries := range l.allKept() {
 		for _, m := range leaving {
-			device := m.Card.Device.String()
-			last, _ := mapOf(devices)[device].(string)
-			if _, ok := parseID(last); ok {
+			at := place{doc, m.Card.Device.String()}
+			last, _ := mapOf(entries)[at.device].(string)
+			_, hasGeneration := mapOf(entries)[last].(int64) // without one, a compacted commit would be awaited for ever
+			stays[at] = m.Role < commit.Write && hasGeneration && !isDemoted[at]
+			if _, ok := parseID(last); ok && !stays[at] {
 				tx.Map(keyKept).Map(doc).Remove(last)
-				tx.Map(keyKept).Map(doc).Remove(device)
+				tx.Map(keyKept).Map(doc).Remove(at.device)
 			}
 		}
 	}
+
 	for _, w := range work {
-		entry := tx.Map(keyKept).Map(w.doc.String())
-		entry.Set(w.device.String(), w.last.String())
-		entry.Set(w.last.String(), int64(w.gen))
+		if at := (place{w.doc.String(), w.device.String()}); !stays[at] {
+			entry := tx.Map(keyKept).Map(at.doc)
+			entry.Set(at.device, w.last.String())
+			entry.Set(w.last.String(), int64(w.gen))
+		}
 	}
 }
