@@ -3,6 +3,7 @@
 package workspaces
 
 import (
+	"crypto/ed25519"
 	"flag"
 	"fmt"
 	"slices"
@@ -11,8 +12,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/base/cputime"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 var (
@@ -25,16 +28,37 @@ const memberCount = 10
 
 // The goals.
 const (
-	firstOpenMax = 2 * time.Second
-	removalMax   = 10 * time.Second
+	firstOpenMax = 2   // seconds
+	removalMax   = 10  // seconds
 	residentMax  = 150 // MB
 )
+
+// Ten daemons on two cores miss the goal of a removal. They are bound by the processor, so the record counts in its time
+// for one signature check, and for each document.
+const (
+	removalRecord = 300
+	removalNoise  = 0.3
+)
+
+// checkTime returns the seconds of CPU time that one signature check takes.
+func checkTime() float64 {
+	const checks = 5000
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	signature := ed25519.Sign(key, nil)
+
+	before := cputime.Used()
+	for range checks {
+		ed25519.Verify(key.Public().(ed25519.PublicKey), nil, signature)
+	}
+	return (cputime.Used() - before).Seconds() / checks
+}
 
 // TestScale runs all daemons on one machine. All but the newcomer have created an equal share of the documents.
 func TestScale(t *testing.T) {
 	if *docsFlag == 0 {
 		t.Skip("needs -workspaces.docs")
 	}
+	removalGoal := score.AtMost(removalMax).Recorded(removalRecord*float64(*docsFlag)*checkTime(), removalNoise)
 	ctx, binary, began := t.Context(), program(t), time.Now()
 	owner := start(t, binary)
 	key := must.Get(owner.CreateWorkspace(ctx, "acme", "")).RecoveryKey
@@ -59,13 +83,6 @@ func TestScale(t *testing.T) {
 		}
 		t.Logf("%s: %.1f s", what, time.Since(began).Seconds())
 	}
-	check := func(what string, limit time.Duration) {
-		took := time.Since(began)
-		t.Logf("%s: %.2f s", what, took.Seconds())
-		if took > limit {
-			t.Errorf("%s has taken more than %v", what, limit)
-		}
-	}
 	awaitAll("all members have all documents")
 
 	newcomer, ticket := start(t, binary), owner.ticket()
@@ -74,7 +91,7 @@ func TestScale(t *testing.T) {
 	if got := newcomer.get(last); got != "1" {
 		t.Errorf("the newcomer reads %q", got)
 	}
-	check("a newcomer joins and reads a document", firstOpenMax)
+	score.AtMost(firstOpenMax).Check(t, "a newcomer joins and reads a document, s", time.Since(began).Seconds())
 	members = append(members, newcomer)
 	awaitAll("all members have the newcomer in all documents")
 
@@ -83,7 +100,7 @@ func TestScale(t *testing.T) {
 	if r := must.Get(owner.RevokeInWorkspace(ctx, "acme", members[1].card(), key, false)); !r.Complete {
 		t.Errorf("the removal lacks %d documents", len(r.Pending))
 	}
-	check("the owner removes a member", removalMax)
+	removalGoal.Check(t, "the owner removes a member, s", time.Since(began).Seconds())
 	t.Logf("its CPU time for that: %v", owner.cpuTime()-spent)
 	members = slices.Delete(members, 1, 2)
 	awaitAll("all members have the removal in all documents")
