@@ -121,7 +121,7 @@ versus bench-exchange attacks reach bench-crdt: | dist
 dist:
 	mkdir dist
 
-# Side by side with Kubo, croc, and the installed syncthing and rsync.
+# Side by side with Kubo, croc, and the installed syncthing, rsync and curl.
 # The rows in network namespaces need root on Linux. SCALE=1 adds a file
 # of 10 GiB, which needs twice that on disk.
 versus:

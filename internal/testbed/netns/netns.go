@@ -148,6 +148,9 @@ func (h *Host) SetSilent(silent bool) {
 	h.lab.with(func(n *link.Net) { n.SetSilent(h.number, silent) })
 }
 
+// SetNoUDP drops all UDP packets from and to the host, as some firewalls do.
+func (h *Host) SetNoUDP(noUDP bool) { h.lab.with(func(n *link.Net) { n.SetNoUDP(h.number, noUDP) }) }
+
 // Count returns how many connections the host's router knows; none if it has no router.
 func (h *Host) Count() (c nat.Count) {
 	h.lab.with(func(n *link.Net) { c = n.Count(time.Now(), h.number) })

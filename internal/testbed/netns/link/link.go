@@ -63,6 +63,7 @@ type host struct {
 	line    lastmile.Line
 	group   int
 	silent  bool
+	noUDP   bool
 	gates   lastmile.Gates
 	noise   lastmile.Noise
 	traffic Traffic
@@ -136,6 +137,9 @@ func (n *Net) SetGroup(host, group int) { n.hosts[host].group = group }
 // SetSilent drops all packets from and to a host, as if its power were gone.
 func (n *Net) SetSilent(host int, silent bool) { n.hosts[host].silent = silent }
 
+// SetNoUDP drops all UDP packets from and to a host, as some firewalls do.
+func (n *Net) SetNoUDP(host int, noUDP bool) { n.hosts[host].noUDP = noUDP }
+
 // SetCut separates the groups a and b, or joins them again. Hold drops the packets between them, so that TCP keeps
 // retransmitting. Drop does so too, and answers TCP with a reset.
 func (n *Net) SetCut(a, b int, c lastmile.Cut) { n.cuts.Set(a, b, c) }
@@ -157,7 +161,8 @@ func (n *Net) Send(now time.Time, from int, packet []byte) {
 	a, b := n.hosts[from], n.hosts[to]
 	a.traffic.PacketsOut++
 	a.traffic.BytesOut += int64(len(packet))
-	if a.silent || b.silent || len(n.events) >= flightMax || !a.leave(now, packet) {
+	filtered := (a.noUDP || b.noUDP) && udp(packet) != nil
+	if a.silent || b.silent || filtered || len(n.events) >= flightMax || !a.leave(now, packet) {
 		a.traffic.Lost++
 		return
 	}

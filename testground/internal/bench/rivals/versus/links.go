@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,12 +24,14 @@ const (
 // link is a wide-area link between a sender, the first host, and a receiver.
 type link struct {
 	name   string
+	rate   int // bits/s to the receiver; 0: linkRate
+	back   int // bits/s from it; 0: linkRate
 	rtt    time.Duration
 	queue  time.Duration // 0: the lab's 100 ms
 	bucket int           // bytes that a policer lets pass at once; 0: a queue instead
 	loss   float64
 	burst  int       // packets that are lost in a row
-	rates  []float64 // shares of linkRate, in turn; nil: all of it
+	rates  []float64 // shares of rate, in turn; nil: all of it
 }
 
 func links() []link {
@@ -44,16 +47,18 @@ func links() []link {
 
 // setup describes the hosts at a link's ends. Their TCP uses cubic unless a program asks for something else.
 type setup struct {
-	name    string
-	private bool // their addresses
-	noBBR   bool
-	noTCP   bool
+	name     string
+	private  bool // their addresses
+	noBBR    bool
+	noTCP    bool
+	noUDP    bool
+	parallel bool // other links run at the same time
 }
 
 // onLink runs f in a new lab. The seed decides which packets are lost, and a varying link's first rate.
 func onLink(ctx context.Context, l link, s setup, seed int, f func(from, to *netns.Host) error) (err error) {
 	lab, err := netns.Open(netns.Options{
-		Hosts: 2, Private: s.private, Seed: uint64(seed),
+		Hosts: 2, Private: s.private, Seed: uint64(seed), Parallel: s.parallel,
 		Latency: func(_, _ int) time.Duration { return l.rtt / 2 },
 	})
 	if err != nil {
@@ -64,11 +69,13 @@ func onLink(ctx context.Context, l link, s setup, seed int, f func(from, to *net
 	if err := errors.Join(from.UseCubic(to.Addr(), s.noBBR), to.UseCubic(from.Addr(), s.noBBR)); err != nil {
 		return err
 	}
+	rate, back := float64(cmp.Or(l.rate, linkRate)), cmp.Or(l.back, linkRate)
 	setRate := func(share float64) {
-		from.SetLine(fabric.Line{Up: int(share * linkRate), Down: linkRate, Loss: l.loss, Burst: l.burst, Queue: l.queue, Bucket: l.bucket, NoInbound: s.noTCP})
+		from.SetLine(fabric.Line{Up: int(share * rate), Down: back, Loss: l.loss, Burst: l.burst, Queue: l.queue, Bucket: l.bucket, NoInbound: s.noTCP})
 	}
 	setRate(1)
 	to.SetLine(fabric.Line{NoInbound: s.noTCP})
+	to.SetNoUDP(s.noUDP)
 
 	ctx, stop := context.WithCancel(ctx)
 	var varying sync.WaitGroup

@@ -1,10 +1,11 @@
-// Command versus benchmarks p2pnode against Kubo, croc, Syncthing and rsync, and prints Markdown tables. They do the
+// Command versus benchmarks p2pnode against Kubo, croc, Syncthing, rsync and curl, and prints Markdown tables. They do the
 // same work in turn, with new repos each time. In the parent folder:
 //
 //	go run ./versus                          all that this machine can run
 //	go run ./versus -run add,gateway -n 5    two scenarios, five times
 //	go run ./versus -scale                   also a file of 10 GiB
 //	go run ./versus -before OLD -run add     an older p2pnode in Kubo's and croc's place
+//	go run ./versus -run lines -cells 7      one cell of the matrix of bad lines
 //
 // The wide-area, swarm and live rows use emulated links in network namespaces, and croc runs in a namespace
 // without a route out. These rows need root on Linux.
@@ -50,9 +51,11 @@ type versus struct {
 	idle       time.Duration // before a daemon counts as idle
 	wan        wide
 	queues     string        // of the routers in a swarm
-	rows       regexp.Regexp // selects among those of links, neighbour and gateway
+	rows       regexp.Regexp // selects among those of links, lines, neighbour and gateway
 	rivals     string        // on links
 	linkMiB    int64
+	cells      []int // seeds of lines
+	together   int   // cells that run at once
 	table      table
 	log        io.Writer
 }
@@ -71,6 +74,7 @@ var scenarios = []scenario{
 	{"changed", (*versus).changed},
 	{"wan", (*versus).overWAN},
 	{"links", (*versus).overLinks},
+	{"lines", (*versus).overLines},
 	{"neighbour", (*versus).neighbour},
 	{"paths", (*versus).lossyPaths},
 	{"crowd", (*versus).crowd},
@@ -104,7 +108,7 @@ func run(ctx context.Context, args []string) error {
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
 	flags.StringVar(&v.croc, "croc", "", "croc binary (default: build it)")
 	before := flags.String("before", "", "an older p2pnode `binary` that takes Kubo's and croc's place")
-	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,links,neighbour,paths,crowd,live,livecrowd,liveidle,livemany,gateway,rpc,memory,provide (default: all)")
+	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,links,lines,neighbour,paths,crowd,live,livecrowd,liveidle,livemany,gateway,rpc,memory,provide (default: all)")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	scale := flags.Bool("scale", false, "also send a file of ten times the size")
 	sizeMiB := flags.Int64("size", 1024, "size of the large file in MiB")
@@ -116,17 +120,22 @@ func run(ctx context.Context, args []string) error {
 	flags.Float64Var(&v.wan.mbit, "wan-mbit", 100, "rate of the wide area in Mbit/s")
 	flags.StringVar(&v.queues, "queues", "100ms,50ms,300ms,500ms", "lengths of the routers' queues in a swarm; Kubo, which needs minutes, gets only the first")
 	flags.Int64Var(&v.linkMiB, "link-size", 20, "size in MiB of the file that is sent over links")
-	flags.TextVar(&v.rows, "rows", regexp.MustCompile(""), "`regexp` that selects the rows of links, neighbour and gateway")
+	flags.TextVar(&v.rows, "rows", regexp.MustCompile(""), "`regexp` that selects the rows of links, lines, neighbour and gateway")
 	flags.StringVar(&v.rivals, "rivals", "bbr,croc,kubo,syncthing", "rivals on links")
+	cells := flags.String("cells", "1-60", "`seeds` of the cells of lines, such as 7 or 1-20,33")
+	flags.IntVar(&v.together, "together", 6, "number of cells of lines that run at once")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if v.n < 1 || v.cids < 1 {
-		return errors.New("-n and -cids: at least 1")
+	if v.n < 1 || v.cids < 1 || v.together < 1 {
+		return errors.New("-n, -cids and -together: at least 1")
 	}
 	v.size = *sizeMiB << 20
 	chosen, err := choose(*only)
 	if err != nil {
+		return err
+	}
+	if v.cells, err = parseSeeds(*cells); err != nil {
 		return err
 	}
 	if *scale {

@@ -37,6 +37,7 @@ type table struct {
 	lives  []score.Row // beside Syncthing and rsync
 	links  []score.Row // beside plain TCP and all rivals
 	serves []score.Row // beside Kubo and nginx
+	lines  []lineRow   // beside curl
 	notes  []string
 	paired bool // an older p2pnode stands in for Kubo
 }
@@ -79,6 +80,10 @@ func (t *table) markdown(heading string) string {
 		of := func(name string) string { return r.Others.Of(name).String() }
 		links.Add(r.What, r.Unit, r.Ours.String(), of("bbr"), of("croc"), of("syncthing"), of("kubo"), r.Ratio(), r.Goal.String(), r.Verdict())
 	}
+	lines := report.NewTable("Cell", "Line and download", "p2pnode", "curl", "Goal, at most", "")
+	for _, r := range t.lines {
+		lines.Add(r.columns()...)
+	}
 	gateway := report.NewTable("Gateway, requests/s", "p2pnode", rival, "nginx", "p2pnode ÷ "+rival, "p2pnode ÷ nginx", "Goal", "")
 	for _, r := range t.serves {
 		byKubo, byNginx := r, r
@@ -93,7 +98,7 @@ func (t *table) markdown(heading string) string {
 	if len(t.notes) > 0 {
 		legend += "\n- " + strings.Join(t.notes, "\n- ") + "\n"
 	}
-	return heading + kubo.String() + croc.String() + live.String() + links.String() + gateway.String() + legend
+	return heading + kubo.String() + croc.String() + live.String() + links.String() + lines.String() + gateway.String() + legend
 }
 
 // heading says what was measured, where and how.
