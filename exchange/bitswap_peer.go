@@ -172,7 +172,7 @@ func (d *driver) addBitswapPeer(ctx context.Context, p peer.ID) {
 	e := swarm.PeerUp{Peer: p, Near: d.x.allConns(p, d.x.isNear), Preferred: d.x.prefers(p), Bitswap: true}
 	if d.bitswapPeers[p] == nil {
 		d.bitswapPeers[p] = newBitswapPeer(p, d.x.newSeed())
-		e.RTT = d.x.host.Peerstore().LatencyEWMA(p)
+		e.RTT = d.x.firstRTT(p)
 	}
 	d.stepSwarm(ctx, e)
 }

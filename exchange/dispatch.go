@@ -13,11 +13,11 @@ import (
 )
 
 // deliver hands a block on, and tags its sender so that the connection manager trims others first.
-func (d *driver) deliver(b block.Block, from peer.ID, sessions []uint64) {
+func (d *driver) deliver(b received, from peer.ID, sessions []uint64) {
 	if d.x.failIfDenied(b.Cid()) {
 		return
 	}
-	d.kept += d.x.deliver(received{b, d.buffer}, from, sessions)
+	d.kept += d.x.deliver(b, from, sessions)
 	if r := d.remotes[from]; r != nil && !r.tagged {
 		r.tagged = true
 		d.x.host.ConnManager().TagPeer(from, connTag, connValue)
@@ -25,18 +25,19 @@ func (d *driver) deliver(b block.Block, from peer.ID, sessions []uint64) {
 }
 
 // deliverAndCancel delivers a block of the swarm, and cancels swap's wants for it.
-func (d *driver) deliverAndCancel(ctx context.Context, b block.Block, from peer.ID, sessions []uint64) {
+func (d *driver) deliverAndCancel(ctx context.Context, a swarm.Deliver) {
+	b := received{a.Block, d.buffer, a.Mixed}
 	for _, id := range d.x.sessionsFor(b.Cid()) {
 		d.stepSwap(ctx, swap.Drop{Session: id, Cids: []cid.Cid{b.Cid()}})
 	}
-	d.deliver(b, from, sessions)
+	d.deliver(b, a.From, a.IDs)
 }
 
 // deliverStored hands out a block that reached the store without the exchange, and cancels the wants for it.
 func (d *driver) deliverStored(ctx context.Context, b block.Block) {
 	for _, w := range d.x.takeWaiting(b.Cid()) {
 		d.stepSwap(ctx, swap.Drop{Session: w.s.id, Cids: []cid.Cid{b.Cid()}})
-		w.wake(result{b: b, stored: true})
+		w.wake(result{b: b, unproven: true})
 	}
 }
 
@@ -75,6 +76,7 @@ func (d *driver) want(ctx context.Context, e swap.Want) {
 			d.parked[e.Session] = append(d.parked[e.Session], c)
 		case swarm.Unclaimed:
 			byCID = append(byCID, c)
+			soon = append(soon, c) // a swarm peer that has it may still come
 		}
 	}
 	if len(claimed) > 0 {
@@ -91,8 +93,9 @@ func (d *driver) reroute(ctx context.Context, sessions []uint64) {
 	for _, id := range sessions {
 		parked := d.parked[id]
 		delete(d.parked, id)
+		wanted := d.x.wantedBy(id)
 		// The blocks that were requested by CID and that the swarm now claims.
-		claimed := slices.DeleteFunc(d.x.wantedBy(id), func(c cid.Cid) bool { return d.swarm.Claim(id, c) != swarm.Claimed })
+		claimed := slices.DeleteFunc(slices.Clone(wanted), func(c cid.Cid) bool { return d.swarm.Claim(id, c) != swarm.Claimed })
 		if len(claimed) > 0 {
 			d.stepSwap(ctx, swap.Drop{Session: id, Cids: claimed})
 		}
@@ -100,6 +103,7 @@ func (d *driver) reroute(ctx context.Context, sessions []uint64) {
 		if len(parked) > 0 {
 			d.want(ctx, swap.Want{Session: id, Cids: parked})
 		}
+		d.stepSwarm(ctx, swarm.Hurry{ID: id, Cids: wanted, Soon: true})
 	}
 }
 

@@ -56,8 +56,10 @@ type driver struct {
 	webs         map[uint64]*webFetch          // by session
 	remotes      map[peer.ID]*remote           // peers that speak bitswap
 	members      map[peer.ID]*member
+	writes       map[uint64]write  // by Seq
 	resting      map[peer.ID]*rest // former members
 	bitswapPeers map[peer.ID]*bitswapPeer
+	nodeWaits    map[chan<- struct{}]uint64 // the session of each AwaitNodes
 	inquiries    map[*inquiry]chan<- bool
 	kept         int64           // bytes of the current arrival that were queued for the store
 	buffer       *recycle.Buffer // of the current arrival
@@ -69,10 +71,10 @@ type driver struct {
 func newDriver(x *Exchange) *driver {
 	pace, appetite := new(flow.Pace), new(flow.Appetite)
 	uploads := upload.New(upload.Options{Pace: pace, WritingSizeMax: x.o.ServingSizeMax})
-	swarms := swarm.New(swarm.Options{Seed: x.newSeed(), Uploads: uploads, Appetite: appetite, MayServe: x.o.MayServe, Outsider: x.o.Outsider})
+	swarms := swarm.New(swarm.Options{Seed: x.newSeed(), Uploads: uploads, Appetite: appetite, MayServe: x.o.MayServe, Outsider: x.o.Outsider, Path: x.path})
 	swaps := swap.New(swap.Options{
 		Seed: x.newSeed(), Search: x.o.Finder != nil, Uploads: uploads, Shared: swarms.Shared, Appetite: appetite, MayServe: x.o.MayServe,
-		Outsider: x.o.Outsider,
+		Outsider: x.o.Outsider, Covers: swarms.Covers, Path: x.path,
 	})
 	return &driver{
 		x:            x,
@@ -88,7 +90,9 @@ func newDriver(x *Exchange) *driver {
 		webs:         make(map[uint64]*webFetch),
 		remotes:      make(map[peer.ID]*remote),
 		members:      make(map[peer.ID]*member),
+		writes:       make(map[uint64]write),
 		resting:      make(map[peer.ID]*rest),
+		nodeWaits:    make(map[chan<- struct{}]uint64),
 		inquiries:    make(map[*inquiry]chan<- bool),
 		bitswapPeers: make(map[peer.ID]*bitswapPeer),
 	}
@@ -118,6 +122,7 @@ func (d *driver) loop(ctx context.Context) {
 
 		// Any input may have deferred some work, changed the brake's rate, or moved the machines' next deadline.
 		d.runDeferred()
+		d.endNodeWaits()
 		d.x.brake.set(int64(d.uploads.BrakeRate()))
 		if next := d.next(); next.IsZero() {
 			timer.Stop()
@@ -178,7 +183,7 @@ func (d *driver) handle(ctx context.Context, in any) {
 		d.x.unsaved.Release(in.size - d.kept)
 	case walked:
 		for _, b := range in.nodes {
-			d.deliverAndCancel(ctx, b, in.event.Peer, nil)
+			d.deliverAndCancel(ctx, swarm.Deliver{Block: b, From: in.event.Peer})
 		}
 		d.stepSwarm(ctx, in.event)
 	case swap.Received:
@@ -210,8 +215,8 @@ func (d *driver) handle(ctx context.Context, in any) {
 		delete(d.finds, in.Cid)
 		d.stepSwap(ctx, in)
 	case swap.Provider:
-		d.stepSwap(ctx, in)
 		d.stepSwarm(ctx, swarm.Provider{Peer: in.Peer, Root: in.Cid})
+		d.stepSwap(ctx, in)
 	case swap.Event:
 		d.stepSwap(ctx, in)
 	case swarm.Fetch:
@@ -221,6 +226,9 @@ func (d *driver) handle(ctx context.Context, in any) {
 			d.stepSwap(ctx, swap.Begin{Session: in.ID, Root: in.Root})
 			d.stepSwarm(ctx, in)
 		}
+	case swarm.Served:
+		delete(d.writes, in.Seq)
+		d.stepSwarm(ctx, in)
 	case swarm.Loaded:
 		d.loaded(ctx, in)
 	case swarm.Event:
@@ -287,7 +295,7 @@ func (d *driver) stepSwap(ctx context.Context, e swap.Event) {
 				d.async(ctx, func() any { return x.serve(ctx, r, a) })
 			}
 		case swap.Deliver:
-			d.deliver(a.Block, a.From, nil)
+			d.deliver(received{Block: a.Block}, a.From, nil)
 		case swap.Fail:
 			d.later(func() { d.failWant(ctx, a) })
 		case swap.Find:
@@ -320,14 +328,14 @@ func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) {
 		case swarm.ServeNodes:
 			if m := d.members[a.Peer]; m != nil {
 				leaves := d.swarm.Leaves(a.Key)
-				d.async(ctx, func() any { return x.serveNodes(ctx, m, a, leaves) })
+				d.beginWrite(ctx, a.Seq, channelID{a.Peer, a.Channel}, func(ctx context.Context) swarm.Served { return x.serveNodes(ctx, m, a, leaves) })
 			}
 		case swarm.Serve:
 			if m := d.members[a.Peer]; m != nil {
-				d.async(ctx, func() any { return x.serveLeaves(ctx, m, a) })
+				d.beginWrite(ctx, a.Seq, channelID{a.Peer, a.Channel}, func(ctx context.Context) swarm.Served { return x.serveLeaves(ctx, m, a) })
 			}
 		case swarm.Deliver:
-			d.deliverAndCancel(ctx, a.Block, a.From, a.IDs)
+			d.deliverAndCancel(ctx, a)
 		case swarm.Settled:
 			d.later(func() { d.reroute(ctx, a.IDs) })
 		case swarm.Lack:

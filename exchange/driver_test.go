@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
@@ -14,13 +17,21 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
+type (
+	offlineHost    struct{ host.Host }
+	offlineNetwork struct{ network.Network }
+)
+
+func (offlineHost) Network() network.Network              { return offlineNetwork{} }
+func (offlineNetwork) ConnsToPeer(peer.ID) []network.Conn { return nil }
+
 // TestActionsAreNotLost: that one action of the machine of the swarms has a want given up, of
 // which the machine is told, does not make the actions void that come after it.
 func TestActionsAreNotLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := context.Background()
 		dag := newDAG(t, 40, true)
-		x := New(nil, Options{Links: func(block.Block) ([]cid.Cid, error) { return nil, nil }})
+		x := New(offlineHost{}, Options{Links: func(block.Block) ([]cid.Cid, error) { return nil, nil }})
 		d := newDriver(x)
 		s := x.Session(ctx)
 		for _, c := range []cid.Cid{dag.root, dag.leaves[0]} {
@@ -54,6 +65,8 @@ func TestActionsAreNotLost(t *testing.T) {
 		d.swarm.Step(time.Now(), swarm.Sent{Peer: "p"})
 		d.stepSwap(ctx, swap.Want{Session: 1, Cids: []cid.Cid{dag.root}}) // which nobody has
 		time.Sleep(time.Minute)
+		d.swarm.Step(time.Now(), swarm.Frames{Peer: "p", Frames: []frame.Frame{frame.Miss{Channel: channel, Reason: frame.MissChoked, Ranges: []frame.Range{{Count: 40}}}}})
+		d.swarm.Step(time.Now(), swarm.Sent{Peer: "p"})
 		g := newBitswapPeer("p", 1)
 		g.wantlists[channel] = &wantlist{key: swarm.Key{Root: dag.root}, leaves: dag.leaves, asked: make(map[int]leafWant), openMax: probesStart}
 		d.bitswapPeers["p"] = g

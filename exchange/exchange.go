@@ -27,7 +27,8 @@
 //  3. swarm/choose.go picks the peer for a leaf, and swarm/rarest.go the leaf. For both machines,
 //     exchange/internal/source sets each peer's pipeline depth, timeout and backoff. A silent peer loses its requests
 //     in swarm/deadline.go and swap/stall.go. A slow one loses them in each machine's choose.go: swarm waits until
-//     its cancel is confirmed, and swap asks the next peer at once.
+//     its cancel is confirmed, and swap asks the next peer at once. estimate.go tells both of each path. A leaf that
+//     has partly arrived continues at its offset (swarm/resume.go).
 //  4. Requests leave through stream.go. For a swarm's peers that speak only bitswap, bitswap_peer.go translates
 //     them; dialect.go adapts to boxo and Helia.
 //  5. At the other end, exchange/internal/upload schedules the replies of both protocols, and flow/congestion.go
@@ -184,6 +185,7 @@ type Exchange struct {
 	changed         changed
 	idle            sync.Pool    // of *outgoing
 	buffers         recycle.Pool // of inbound messages
+	asked           sync.Map     // the connected peers that were asked for a block over bitswap
 	nextID          atomic.Uint64
 	findErr         atomic.Pointer[error] // of the last search that failed
 	served          connmgr.DecayingTag   // nil if the host has no such tags; set before the loop begins

@@ -2,6 +2,7 @@ package exchange
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/ipfs/go-cid"
@@ -19,6 +20,8 @@ type FetchOptions struct {
 	Sequential bool
 	// OnDemand fetches only the leaves that Get and Prefetch ask for. It overrides Sequential.
 	OnDemand bool
+	// Eager lets the first leaves follow the nodes despite OnDemand, for a caller that will extend the fetch.
+	Eager bool
 	// Stops are left out, with everything below them. Only the first StopsMax count. Peers form a
 	// swarm only with those that leave out the same.
 	Stops []cid.Cid
@@ -31,7 +34,7 @@ func (s *Session) FetchDAG(root cid.Cid, o FetchOptions) {
 	if block.Check(root) != nil || s.x.o.Links == nil {
 		return
 	}
-	e := swarm.Fetch{ID: s.id, Root: root, Stops: slices.Clone(o.Stops[:min(len(o.Stops), StopsMax)])}
+	e := swarm.Fetch{ID: s.id, Root: root, Eager: o.Eager, Stops: slices.Clone(o.Stops[:min(len(o.Stops), StopsMax)])}
 	switch {
 	case o.OnDemand:
 		e.Order = swarm.Parts
@@ -40,6 +43,26 @@ func (s *Session) FetchDAG(root cid.Cid, o FetchOptions) {
 	}
 	s.root.Store(&root)
 	s.x.post(context.Background(), e)
+}
+
+// AwaitNodes waits until all inner nodes of the session's DAG have arrived, or no peer sends them in time. It returns
+// at once without a FetchDAG. The nodes may not be stored yet: see Flush.
+func (s *Session) AwaitNodes(ctx context.Context) error {
+	_, err := call(ctx, s.x, func(_ context.Context, d *driver, done chan<- struct{}) { d.nodeWaits[done] = s.id })
+	if err != nil {
+		return fmt.Errorf("await nodes: %w", err)
+	}
+	return nil
+}
+
+// endNodeWaits answers the calls of AwaitNodes that have nothing more to wait for.
+func (d *driver) endNodeWaits() {
+	for done, session := range d.nodeWaits {
+		if !d.swarm.ExpectsNodes(session) {
+			close(done)
+			delete(d.nodeWaits, done)
+		}
+	}
 }
 
 // Fetch is FetchDAG with its options given as an Order and stops.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -118,7 +119,7 @@ func (x *Exchange) connect(ctx context.Context, p peer.ID) error {
 	dial, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
 	if err := x.host.Connect(dial, peer.AddrInfo{ID: p}); err != nil || x.speaks(p, protocols) != "" {
-		return err
+		return netpath.Err(dial, err)
 	}
 	return x.negotiate(ctx, p)
 }
@@ -130,18 +131,19 @@ const holePunchTime = 8 * time.Second
 // negotiate finds a common protocol with a connected peer that libp2p has not identified. libp2p gives identify up
 // for good after a few seconds, and a peer that serves a crowd takes longer to answer.
 func (x *Exchange) negotiate(ctx context.Context, p peer.ID) error {
-	timeout := dialTime
-	if x.host.Network().Connectedness(p) == network.Limited {
-		timeout = holePunchTime
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := netpath.WithTimeout(ctx, x.host, p, dialTime)
 	defer cancel()
+	if x.host.Network().Connectedness(p) == network.Limited { // traffic on the relay is no sign of a hole
+		ctx, cancel = context.WithTimeout(ctx, netpath.Of(x.host, p).Timeout(holePunchTime))
+		defer cancel()
+	}
+
 	s, err := x.host.NewStream(ctx, p, protocols...)
 	if err != nil && x.host.Network().Connectedness(p) == network.Limited {
 		return dialerr.ErrNoHole
 	}
 	if err != nil {
-		return fmt.Errorf("agree on a protocol: %w", err)
+		return fmt.Errorf("agree on a protocol: %w", netpath.Err(ctx, err))
 	}
 	return s.Close() // the peerstore now lists the protocol
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/partial"
 	"github.com/p2pnode/p2pnode/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
@@ -30,6 +31,8 @@ func (r *inStream) takeFrame(ctx context.Context, buf []byte) (blocks bool, err 
 		return false, x.takeIndex(ctx, p, f)
 	case frame.Block:
 		return true, x.takeLeaf(ctx, p, f, r.buffer)
+	case frame.Part:
+		return true, x.takePart(ctx, p, f)
 	}
 	if err := r.leaves.WaitN(ctx, leavesOf(f)); err != nil {
 		return false, err
@@ -70,7 +73,7 @@ func leavesOf(f frame.Frame) int {
 	return min(n, leafBurst)
 }
 
-// channelID names a channel that this side has opened.
+// channelID names a channel with a peer.
 type channelID struct {
 	peer    peer.ID
 	channel uint32
@@ -106,8 +109,11 @@ func (x *Exchange) closeChannel(id channelID) {
 	delete(x.receptions, id)
 }
 
-// hasChannelTo reports whether this side has an open channel to a peer.
-func (x *Exchange) hasChannelTo(p peer.ID) bool {
+// fetchesFrom reports whether this side has an open channel to a peer, or has asked it for a block.
+func (x *Exchange) fetchesFrom(p peer.ID) bool {
+	if _, asked := x.asked.Load(p); asked {
+		return true
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for id := range x.receptions {
@@ -239,6 +245,9 @@ func (r *reception) index(p peer.ID, f frame.Index) *swarm.Indexed {
 		return nil
 	}
 	e := &swarm.Indexed{Peer: p, Channel: f.Channel, Nodes: r.walk.Nodes(), Pushed: f.Pushed}
+	if _, more := r.walk.Next(); more && e.Nodes == 0 && f.Nodes == 0 && f.Leaves == 1 {
+		e.Err = r.walk.Leaf() // releases up to 0.5.0 send no item for a root that is a leaf
+	}
 	c, more := r.walk.Next()
 	switch leaves := r.walk.Leaves(); {
 	case more:
@@ -272,7 +281,30 @@ func (x *Exchange) takeLeaf(ctx context.Context, p peer.ID, f frame.Block, buffe
 	if !c.Defined() {
 		return nil
 	}
-	return x.hash(ctx, hashJob{size: int64(len(f.Data)), leaf: unverified{f, p, c, buffer}})
+	return x.hash(ctx, hashJob{size: int64(len(f.Data)), leaf: unverified{Block: f, from: p, cid: c, buffer: buffer}})
+}
+
+// takePart joins the end of a leaf to the beginning that the machine has kept, and queues the whole for verification.
+// Any other part answers no request.
+func (x *Exchange) takePart(ctx context.Context, p peer.ID, f frame.Part) error {
+	r := x.receptionOf(p, f.Channel)
+	if r == nil || f.Offset+len(f.Data) < f.Size {
+		return nil
+	}
+	base, err := call(ctx, x, func(_ context.Context, d *driver, reply chan<- partial.Prefix) {
+		reply <- d.swarm.Base(p, f.Channel, f.Number)
+	})
+	if err != nil || len(base.Data) == 0 || len(base.Data) < f.Offset {
+		return err
+	}
+
+	leaf := unverified{from: p, offset: f.Offset, joined: base.Join(p, f.Offset, f.Data)}
+	leaf.Block = frame.Block{Channel: f.Channel, Number: f.Number, Data: leaf.joined.Data}
+	leaf.cid = r.leafCid(leaf.Block)
+	if !leaf.cid.Defined() {
+		return nil
+	}
+	return x.hash(ctx, hashJob{size: int64(f.Size), leaf: leaf})
 }
 
 // leafCid returns a leaf's CID, or cid.Undef if that is unknown. A leaf that has overtaken the nodes is kept until

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/partial"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
@@ -28,6 +29,10 @@ type unverified struct {
 	from   peer.ID
 	cid    cid.Cid
 	buffer *recycle.Buffer
+
+	// Of a leaf that was resumed:
+	offset int // of the last part
+	joined partial.Prefix
 }
 
 // hash reserves the job's bytes in Exchange.unsaved, and hands it to the hashers.
@@ -100,9 +105,10 @@ func runJobs(jobs []hashJob) (arrivals []arrival) {
 	}
 	blocks, errs := block.VerifyAll(cids, data)
 	for i, l := range leaves {
-		a := arrival{swarm.Leaf{Peer: l.from, Channel: l.Channel, Number: l.Number, Block: blocks[i]}, int64(len(l.Data)), l.buffer}
+		a := arrival{size: int64(len(l.Data)), buffer: l.buffer}
+		a.event = swarm.Leaf{Peer: l.from, Channel: l.Channel, Number: l.Number, Block: blocks[i], Offset: l.offset, Mixed: l.joined.IsMixed()}
 		if errs[i] != nil {
-			a.event = swarm.Corrupt{Peer: l.from, Channel: l.Channel, Number: l.Number, Size: len(l.Data)}
+			a.event = swarm.Corrupt{Peer: l.from, Channel: l.Channel, Number: l.Number, Size: len(l.Data), Joined: l.joined}
 		}
 		arrivals = append(arrivals, a)
 	}

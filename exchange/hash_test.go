@@ -17,7 +17,7 @@ func TestHashBatch(t *testing.T) {
 	const corrupt, bitswap = 3, 5
 	job := func(i int) hashJob {
 		b, _ := block.New(make([]byte, 1+i), block.Prefix{Codec: cid.Raw})
-		j := hashJob{size: int64(b.Size()), leaf: unverified{frame.Block{Number: i, Data: b.RawData()}, "p", b.Cid(), nil}}
+		j := hashJob{size: int64(b.Size()), leaf: unverified{Block: frame.Block{Number: i, Data: b.RawData()}, from: "p", cid: b.Cid()}}
 		switch i {
 		case corrupt:
 			j.leaf.Data = []byte("evil")

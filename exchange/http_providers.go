@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
@@ -291,7 +292,7 @@ func (d *driver) webAnswered(ctx context.Context, id uint64, c cid.Cid, got webA
 	default:
 		i := slices.Index(w.urls, got.url)
 		w.urls[0], w.urls[i] = got.url, w.urls[0]
-		d.deliverAndCancel(ctx, got.block, "", nil) // a URL proves no peer ID
+		d.deliverAndCancel(ctx, swarm.Deliver{Block: got.block}) // a URL proves no peer ID
 	}
 	d.pumpWeb(ctx, id)
 }

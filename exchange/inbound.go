@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/event"
@@ -17,12 +16,13 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
-	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
 // inbound holds the limits that one peer's inbound streams share.
@@ -33,6 +33,11 @@ type inbound struct {
 	entries *rate.Limiter       // of bitswap
 	leaves  *rate.Limiter       // of the leaves that frames name; see leavesOf
 	account missAccount         // of misses in both protocols
+
+	// Its large messages, guarded by Exchange.mu; see estimate.go.
+	unfinished  map[*inStream]time.Time // when each began
+	slowEndedAt time.Time
+	cutOff      bool // the last one was too slow
 }
 
 // listen subscribes to the host's peer events and registers the stream handlers.
@@ -114,6 +119,7 @@ func (x *Exchange) enterStream(p peer.ID) *inbound {
 		in = &inbound{
 			readers: semaphore.NewWeighted(readersMax), bodies: semaphore.NewWeighted(bodiesMax),
 			entries: rate.NewLimiter(entryRateMax, entryBurst), leaves: rate.NewLimiter(leafRateMax, leafBurst),
+			unfinished: make(map[*inStream]time.Time),
 		}
 		x.inbound[p] = in
 	}
@@ -172,19 +178,18 @@ func (x *Exchange) receive(ctx context.Context, s network.Stream) {
 	x.host.Peerstore().AddProtocols(p, s.Protocol())
 	x.post(ctx, refresh{p})
 
-	r := &inStream{inbound: in, x: x, peer: p, stream: s, reader: wire.NewReader(redial.Reader(x.host, s))}
+	r := &inStream{inbound: in, x: x, peer: p, stream: s, reader: wire.NewReader(netpath.Reader(x.host, s))}
 	take := r.takeMessage
-	if s.Protocol() == frame.Protocol {
+	if carriesFrames(s) {
 		take = r.takeFrame
-		r.isSource = x.hasChannelTo(p)
 	}
 	var err error
 	for err == nil {
 		err = r.read(ctx, take)
 	}
 
-	if s.Protocol() == frame.Protocol {
-		x.post(ctx, func(ctx context.Context, d *driver) { d.inboundEnded(ctx, p, s) })
+	if carriesFrames(s) {
+		x.post(ctx, func(ctx context.Context, d *driver) { d.inboundEnded(ctx, p, s, err) })
 	}
 	x.endRead(s, err)
 	if listed, _ := x.host.Peerstore().FirstSupportedProtocol(p, s.Protocol()); listed == "" {
@@ -199,16 +204,17 @@ type inStream struct {
 	peer   peer.ID
 	stream network.Stream
 	reader *wire.Reader
-	buffer *recycle.Buffer // of the message that is being read; only a leaf's is ever released
 
-	isSource bool      // the stream carries frames, and we were fetching from the peer when it opened
-	begun    sync.Once // reports its first large frame
+	// The message that is being read.
+	data     []byte
+	buffer   *recycle.Buffer // of data; only a leaf's is ever released
+	isSource bool            // it may take long: we fetch from the peer, or it is a small frame
 }
 
 // allocate returns the memory for a message, or for its beginning.
-func (r *inStream) allocate(size int) (data []byte) {
-	data, r.buffer = r.x.buffers.Get(size)
-	return data
+func (r *inStream) allocate(size int) []byte {
+	r.data, r.buffer = r.x.buffers.Get(size)
+	return r.data
 }
 
 // endRead closes or resets a stream that cannot be read further, and reports the peer if err is its fault.
@@ -230,12 +236,21 @@ func (x *Exchange) endRead(s network.Stream, err error) {
 
 var errSlow = errors.New("message too slow")
 
-// receiving tells the machine of the stream's protocol that more of a message has come.
-func (r *inStream) receiving(ctx context.Context, e swarm.Receiving) {
-	if r.stream.Protocol() == frame.Protocol {
-		r.x.post(ctx, e)
+func isTimeout(err error) bool {
+	var timeout interface{ Timeout() bool }
+	return errors.As(err, &timeout) && timeout.Timeout()
+}
+
+// receiving tells the machine of the stream's protocol that have of a message's length bytes are here, size of them new.
+func (r *inStream) receiving(ctx context.Context, size, have, length int) {
+	if carriesFrames(r.stream) {
+		var head frame.Frame
+		if have < length { // the memory of a whole frame belongs to others
+			head = frame.DecodeHead(r.data[:have], length)
+		}
+		r.x.post(ctx, swarm.Receiving{Peer: r.peer, Size: size, Left: length - have, Head: head})
 	} else {
-		r.x.post(ctx, swap.Receiving{Peer: e.Peer, Size: e.Size})
+		r.x.post(ctx, swap.Receiving{Peer: r.peer, Size: size})
 	}
 }
 
@@ -244,13 +259,13 @@ func (r *inStream) timeLeft(have int, elapsed time.Duration) time.Duration {
 	if !r.isSource {
 		return timeFor(have) - elapsed
 	}
-	behind := elapsed - time.Duration(have)*time.Second/sourceRateMin
-	return sourcePauseMax - max(0, behind)
+	behind := elapsed - source.TimeAtRateMin(have)
+	return source.OutageMax - max(0, behind)
 }
 
 // read reads one message, reports its progress, and passes it to take. A small message never waits
 // for a large one, and counts against the download limit only if it holds blocks.
-func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) (blocks bool, err error)) error {
+func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) (blocks bool, err error)) (err error) {
 	x, s := r.x, r.stream
 	s.SetReadDeadline(time.Time{}) // between messages a peer may be silent
 	length, err := r.reader.Length()
@@ -259,14 +274,15 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 	}
 
 	// A large message needs one of the peer's slots, which bound the memory that its unfinished messages hold.
+	r.isSource = carriesFrames(s)
 	if length > smallMax {
 		if err := r.bodies.Acquire(ctx, 1); err != nil {
 			return err
 		}
 		defer r.bodies.Release(1)
-		if r.isSource {
-			r.begun.Do(func() { x.post(ctx, swarm.Begun{Peer: r.peer}) })
-		}
+		r.isSource = x.fetchesFrom(r.peer)
+		end := r.occupy()
+		defer func() { end(err) }()
 	}
 
 	// reserved is the memory that libp2p's resource manager has granted for this message. It grows with the buffer.
@@ -280,7 +296,7 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 	pay := func(have int) {
 		if x.down.get() > 0 && !x.isNear(s.Conn()) {
 			// Time spent at our limit counts against neither the peer's deadline nor its idle timeout.
-			waiting := func() { r.receiving(ctx, swarm.Receiving{Peer: r.peer, Left: length - have}) }
+			waiting := func() { r.receiving(ctx, 0, have, length) }
 			begun = begun.Add(x.down.pass(have-paid, ctx.Done(), waiting))
 		}
 		paid = have
@@ -289,7 +305,7 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 	// The callback runs before each read, with the bytes that have arrived and the size of the buffer. The
 	// deadline moves with those bytes, so a large message gets more time but must keep a minimum rate.
 	stepped, steppedAt := 0, begun
-	defer func() { r.buffer = nil }()
+	defer func() { r.data, r.buffer = nil, nil }()
 	buf, err := r.reader.BytesIn(r.allocate, length, func(have, size int) error {
 		if size <= reserved && have-stepped < stepSize && time.Since(steppedAt) < stepTime {
 			return nil
@@ -309,14 +325,12 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 		stepped, steppedAt = have, now
 		elapsed := now.Sub(begun)
 		if now.Sub(told) > progressEvery {
-			rate := float64(have) / max(elapsed, progressEvery).Seconds()
-			r.receiving(ctx, swarm.Receiving{Peer: r.peer, Size: have - counted, Left: length - have, Rate: rate})
+			r.receiving(ctx, have-counted, have, length)
 			told, counted = now, have
 		}
 		return s.SetReadDeadline(now.Add(r.timeLeft(have, elapsed)))
 	})
-	var timeout interface{ Timeout() bool }
-	if errors.As(err, &timeout) && timeout.Timeout() {
+	if isTimeout(err) {
 		return fmt.Errorf("%w: %w", errSlow, err)
 	}
 	if err != nil {

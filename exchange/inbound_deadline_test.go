@@ -13,7 +13,8 @@ func TestSourceMayBeSlowWithinLimits(t *testing.T) {
 		cutOff   bool
 	}{
 		"a source at 8 kbit/s":    {isSource: true, have: 600_000, elapsed: 10 * time.Minute},
-		"a source at 4 kbit/s":    {isSource: true, have: 300_000, elapsed: 10 * time.Minute, cutOff: true},
+		"a source at 4 kbit/s":    {isSource: true, have: 300_000, elapsed: 10 * time.Minute},
+		"a source at 0.8 kbit/s":  {isSource: true, have: 60_000, elapsed: 10 * time.Minute, cutOff: true},
 		"a fast source":           {isSource: true, have: 1_000_000, elapsed: time.Second},
 		"a stranger at 40 kbit/s": {have: 300_000, elapsed: time.Minute, cutOff: true},
 	} {

@@ -27,13 +27,9 @@ const (
 	waitersMax   = 1 << 17
 
 	// answerTime is how long a connected peer may take to react: to a new stream, to a ping, and
-	// within a message. Beyond that, a message must move at messageRateMin.
+	// within a message. Beyond that, a stranger's message must move at messageRateMin.
 	answerTime     = 10 * time.Second
 	messageRateMin = 100_000 / 8 // bytes/s: boxo goes on sending at 100 kbit/s
-	// The frames of a peer that we fetch from need only sourceRateMin, with pauses of up to sourcePauseMax. A leaf cannot
-	// be resumed, so downloads that share a slow link would otherwise never finish.
-	sourceRateMin  = 8_000 / 8 // bytes/s
-	sourcePauseMax = time.Minute
 
 	// entryRateMax and entryBurst limit the wants and presences that are read from a peer.
 	entryRateMax = 50_000 // per second
@@ -68,8 +64,8 @@ const (
 	progressEvery = 20 * time.Millisecond // minimum time between two progress reports of an inbound message
 	// An inbound message is accounted for after stepSize bytes, or after stepTime, so that a slow sender does not seem silent.
 	stepSize = 32 << 10
-	stepTime = 500 * time.Millisecond
-	// pieceSize is how much of an outbound message is written at a time. With its 12-byte header it is yamux's
+	stepTime = 100 * time.Millisecond
+	// pieceSize is the most of an outbound message that is written at a time. With its 12-byte header it is yamux's
 	// largest frame, which is exactly four TLS records.
 	pieceSize = 64<<10 - 12
 

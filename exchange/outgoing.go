@@ -127,10 +127,15 @@ func (x *Exchange) serveLeaves(ctx context.Context, m *member, a swarm.Serve) sw
 	out := x.outgoing()
 	defer out.done()
 	for i, c := range a.Cids {
-		if data, ok := out.read(ctx, a.Peer, c); ok {
-			frames = append(frames, frame.Block{Channel: a.Channel, Number: a.Numbers[i], Data: data})
-		} else {
-			e.Missing = append(e.Missing, a.Numbers[i])
+		data, ok := out.read(ctx, a.Peer, c)
+		switch number, offset := a.Numbers[i], a.Offsets[i]; {
+		case !ok || offset > len(data):
+			e.Missing = append(e.Missing, number)
+		case offset == 0:
+			frames = append(frames, frame.Block{Channel: a.Channel, Number: number, Data: data})
+		default:
+			frames = append(frames, frame.Part{Channel: a.Channel, Number: number, Size: len(data), Offset: offset, Data: data[offset:]})
+			out.size -= offset
 		}
 	}
 	if len(frames) > 0 {

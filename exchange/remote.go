@@ -61,6 +61,13 @@ func (x *Exchange) speaks(p peer.ID, protocols []protocol.ID) protocol.ID {
 // state, so a late or repeated call is harmless.
 func (d *driver) refresh(ctx context.Context, p peer.ID) {
 	x := d.x
+
+	// The swarm machine goes first, so that swap does not ask a member for blocks that the swarm covers.
+	var m *member
+	if d.resting[p] == nil {
+		m = d.addMember(ctx, p)
+	}
+
 	version := x.speaks(p, protocols)
 	if version == "" {
 		d.dropRemote(ctx, p)
@@ -70,7 +77,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 		if d.remotes[p] == nil {
 			d.remotes[p] = x.newRemote(p, protocols, dataStreamsMax)
 		}
-		e := swap.PeerUp{Peer: p, RTT: x.host.Peerstore().LatencyEWMA(p), Near: x.allConns(p, x.isNear)}
+		e := swap.PeerUp{Peer: p, RTT: x.firstRTT(p), Near: x.allConns(p, x.isNear)}
 		e.Caps = swap.Caps{BlocksOnly: version != wire.Protocol120, AsksOnce: x.asksOnce(p)}
 		e.Preferred = x.prefers(p)
 		e.Score = x.score(p)
@@ -80,7 +87,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 	if d.resting[p] != nil {
 		return
 	}
-	if m := d.addMember(ctx, p); m == nil && version == wire.Protocol120 && x.o.Links != nil {
+	if m == nil && version == wire.Protocol120 && x.o.Links != nil {
 		d.addBitswapPeer(ctx, p)
 	} else {
 		d.dropBitswapPeer(ctx, p)
@@ -119,6 +126,7 @@ func (d *driver) postSoon(ctx context.Context, event any) {
 func (d *driver) dropRemote(ctx context.Context, p peer.ID) {
 	if r := d.remotes[p]; r != nil {
 		delete(d.remotes, p)
+		d.x.asked.Delete(p)
 		d.x.spawn(r.close)
 		d.stepSwap(ctx, swap.PeerDown{Peer: p})
 	}
@@ -145,6 +153,9 @@ func (d *driver) send(ctx context.Context, a swap.Send) {
 		}
 	}
 	x.wantedHashes.add(a.Entries)
+	if slices.ContainsFunc(a.Entries, func(e swap.Entry) bool { return !e.Cancel && !e.Have }) {
+		x.asked.Store(a.Peer, true)
+	}
 
 	// Build the message, and estimate its size for the write.
 	m := &wire.Message{Full: a.Full, Entries: make([]wire.Entry, len(a.Entries))}

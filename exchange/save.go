@@ -19,6 +19,7 @@ import (
 type received struct {
 	block.Block
 	buffer *recycle.Buffer
+	mixed  bool // several peers have sent its parts
 }
 
 // handOut returns the block for a caller, who may keep it for ever.

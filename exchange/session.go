@@ -84,10 +84,10 @@ func (w *waiter) wake(r result) {
 }
 
 type result struct {
-	b      block.Block
-	sender peer.ID // empty for an HTTP provider
-	stored bool    // the block has reached the store without the exchange, and has no sender
-	err    error
+	b        block.Block
+	sender   peer.ID // empty for an HTTP provider
+	unproven bool    // no one sender has shown to have the block: it has come in parts, or without the exchange
+	err      error
 }
 
 // Session opens a session that lives until ctx ends.
@@ -155,7 +155,7 @@ func (s *Session) Refetch(ctx context.Context, c cid.Cid) (_ block.Block, sender
 		if _, _, err := s.x.await(c, w); err != nil {
 			return block.Block{}, "", err
 		}
-		if r := s.request(ctx, c, w); !r.stored {
+		if r := s.request(ctx, c, w); !r.unproven {
 			return r.b, r.sender, r.err
 		}
 	}
@@ -324,7 +324,7 @@ func (x *Exchange) deliver(b received, from peer.ID, sessions []uint64) int64 {
 	x.mu.Unlock()
 
 	for _, w := range list {
-		w.wake(result{b: w.take(b), sender: from})
+		w.wake(result{b: w.take(b), sender: from, unproven: b.mixed})
 	}
 	if twice {
 		return 0

@@ -41,9 +41,15 @@ type world struct {
 // inWorld runs f in a world in which every packet takes rtt/2.
 func inWorld(t *testing.T, rtt time.Duration, f func(w *world)) {
 	t.Helper()
+	inWorldOf(t, simnet.StaticLatency(rtt/2), f)
+}
+
+// inWorldOf is inWorld with a latency for each packet.
+func inWorldOf(t *testing.T, latency func(*simnet.Packet) time.Duration, f func(w *world)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
-		w := &world{t: t, ctx: ctx, net: &simnet.Simnet{LatencyFunc: simnet.StaticLatency(rtt / 2)}}
+		w := &world{t: t, ctx: ctx, net: &simnet.Simnet{LatencyFunc: latency}}
 		w.net.Start()
 		defer func() {
 			cancel()

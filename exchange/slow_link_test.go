@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 )
 
-// A leaf cannot be resumed, so downloads that share a slow uplink finish only if each waits for its leaf.
+// Downloads that share a slow uplink each wait for their leaf.
 func TestDownloadsShareASlowUplink(t *testing.T) {
 	const downloads, size, uplink = 4, 1 << 20, 160_000
 

@@ -48,7 +48,7 @@ type Progress struct {
 // Source is a peer that has sent, or is asked for, a session's blocks.
 type Source struct {
 	Peer  peer.ID
-	Bytes int64   // received
+	Bytes int64   // received, of unfinished blocks too
 	Asked int     // blocks
 	Rate  float64 // bytes/s over all sessions; 0 without open requests
 }
@@ -80,19 +80,29 @@ func (s *Session) Progress() Progress {
 		of[id] = Source{id, f.Bytes, f.Asked + blocks, max(f.Rate, rate)}
 		p.Asked += blocks
 	}
+	arriving := func(sizes map[peer.ID]int) {
+		for id, size := range sizes {
+			f := of[id]
+			of[id] = Source{id, f.Bytes + int64(size), f.Asked, f.Rate}
+			p.Arriving += int64(size)
+		}
+	}
 
 	// Swap describes the blocks that are wanted by CID. If the session fetches a DAG, the swarm machine adds its view.
 	s.x.inspect(func(m *swap.Machine, w *swarm.Machine) {
+		p.Blocks, p.Bytes = s.blocks.Load(), s.bytes.Load() // again, or a block that has just ended would count nowhere
 		i := m.SessionInfo(s.id)
-		p.Peers, p.Wants, p.Phase = i.Peers, i.Wants, i.Phase
+		p.Peers, p.Wants, p.Phase = max(i.Peers, len(i.Arriving)), i.Wants, i.Phase
+		arriving(i.Arriving)
 		for _, a := range i.Asks {
 			asked(a.Peer, a.Blocks, a.Rate)
 		}
 		if i, ok := w.Info(s.id); ok {
 			p.Peers, p.Wants = max(p.Peers, i.Peers), max(p.Wants, i.Needed)
 			p.Leaves, p.LeavesHere = i.Leaves, i.Leaves-i.Needed
+			arriving(i.Arriving)
 			switch {
-			case len(i.Asks) > 0:
+			case len(i.Asks) > 0, i.Peers > 0 && len(i.Arriving) > 0:
 				p.Phase = "fetching"
 			case p.Phase == "idle" && (i.Needed > 0 || i.Peers == 0):
 				p.Phase = "asking"

@@ -15,9 +15,12 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/connstream"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
 // dataStreamsMax is how many streams carry blocks to a bitswap peer. On a long path one is
@@ -29,6 +32,8 @@ const dataStreamsMax = 4
 // idleStreamsMax limits the streams that wait on connections which are no longer chosen. Each takes one of the
 // peer's readersMax slots.
 const idleStreamsMax = 12
+
+var errUnwanted = errors.New("the channel is closed")
 
 // streamPool holds outbound streams to one peer. They are opened on demand, and again after they
 // break.
@@ -172,13 +177,19 @@ type outStream struct {
 	messages *wire.Writer   // this or frames, by the protocol
 	frames   *frame.Writer
 
+	// The path, as last estimated.
+	path   netpath.Estimate
+	piece  int // bytes to write at a time
+	pathAt time.Time
+
 	// Written under the pool's lock.
 	conn   network.Conn // chosen for it, or nil
 	lent   bool
 	usedAt time.Time // when it was last returned
 
 	// The message that is being written.
-	patience time.Duration // how long each piece may take
+	patience time.Duration   // how long each piece may take
+	unwanted <-chan struct{} // closed when the rest need not be written
 	route    Route
 	left     int // bytes of it that can be overtaken
 }
@@ -191,6 +202,7 @@ func (s *outStream) sendFrames(ctx context.Context, size int, frames ...frame.Fr
 // send calls put, which writes about size bytes. A stream may break while it is idle, so a failure on an old one is
 // retried on a new one. broken then reports that earlier writes may not have arrived.
 func (s *outStream) send(ctx context.Context, size int, put func() error) (broken bool, err error) {
+	s.unwanted = ctx.Done()
 	if s.stream != nil {
 		err := s.attempt(size, put)
 		broken = err != nil
@@ -208,11 +220,11 @@ func (s *outStream) send(ctx context.Context, size int, put func() error) (broke
 // the stream, so that closing the pool can reset it.
 func (s *outStream) open(ctx context.Context) error {
 	p := s.pool
-	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "exchange"), answerTime)
+	ctx, cancel := netpath.WithTimeout(network.WithNoDial(ctx, "exchange"), p.x.host, p.peer, answerTime)
 	defer cancel()
 	stream, err := s.newStream(ctx)
 	if err != nil {
-		return err
+		return netpath.Err(ctx, err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -221,7 +233,7 @@ func (s *outStream) open(ctx context.Context) error {
 		return network.ErrReset
 	}
 	s.stream, p.open[s] = stream, stream
-	if stream.Protocol() == frame.Protocol {
+	if carriesFrames(stream) {
 		s.frames = frame.NewWriter(s)
 	} else {
 		s.messages = wire.NewWriter(s, string(stream.Protocol()))
@@ -231,10 +243,11 @@ func (s *outStream) open(ctx context.Context) error {
 
 func (s *outStream) newStream(ctx context.Context) (network.Stream, error) {
 	p := s.pool
-	if s.conn == nil || s.conn.IsClosed() {
+	version := p.x.speaks(p.peer, p.protocols)
+	if s.conn == nil || s.conn.IsClosed() || version == "" {
 		return p.x.host.NewStream(ctx, p.peer, p.protocols...)
 	}
-	return connstream.Open(ctx, s.conn, p.protocols[0])
+	return connstream.Open(ctx, s.conn, version)
 }
 
 // attempt runs put under a deadline, and gives the stream up if it fails.
@@ -243,8 +256,11 @@ func (s *outStream) attempt(size int, put func() error) error {
 		paths.Watch(s.stream.Conn())
 	}
 	s.patience = timeFor(size)
+	if carriesFrames(s.stream) { // a member awaits its answers through an outage, and the transport's backoff after it
+		s.patience = max(s.patience, source.OutageMax+answerTime)
+	}
 	err := put()
-	if errors.Is(err, errOvertaken) {
+	if errors.Is(err, errOvertaken) || errors.Is(err, errUnwanted) {
 		s.finish() // a reset would also discard the earlier messages that the peer has not read yet
 		return err
 	}
@@ -271,7 +287,10 @@ func (s *outStream) Write(p []byte) (n int, err error) {
 		if s.left > 0 && s.route.Overtaken(s.left) {
 			return n, errOvertaken
 		}
-		piece := p[n:min(len(p), n+pieceSize)]
+		if carriesFrames(s.stream) && s.pool.paced && notify.Closed(s.unwanted) {
+			return n, errUnwanted
+		}
+		piece := p[n:min(len(p), n+s.nextPieceSize())]
 		if s.pool.paced {
 			for _, pacer := range s.pool.x.pacers(s.stream.Conn()) {
 				piece = piece[:min(len(piece), paceSize)]
@@ -279,11 +298,29 @@ func (s *outStream) Write(p []byte) (n int, err error) {
 			}
 		}
 
-		s.stream.SetWriteDeadline(time.Now().Add(s.patience))
 		var m int
-		m, err = s.stream.Write(piece)
+		m, err = s.writePiece(piece)
 		n += m
 		s.left = max(0, s.left-m)
+	}
+	return n, err
+}
+
+// nextPieceSize returns how many bytes to write at a time, and renews the estimate of the path when that is due.
+func (s *outStream) nextPieceSize() int {
+	if time.Since(s.pathAt) >= progressEvery {
+		c := s.stream.Conn()
+		s.path, s.piece, s.pathAt = netpath.OfConn(s.pool.x.host, c), netpath.PieceSize(c, pieceSize), time.Now()
+	}
+	return s.piece
+}
+
+// writePiece writes some of a piece. Its deadline is no error if the peer has taken bytes at a source's least rate.
+func (s *outStream) writePiece(piece []byte) (int, error) {
+	s.stream.SetWriteDeadline(time.Now().Add(s.path.Timeout(s.patience)))
+	n, err := s.stream.Write(piece)
+	if isTimeout(err) && source.TimeAtRateMin(n) >= s.patience {
+		return n, nil
 	}
 	return n, err
 }

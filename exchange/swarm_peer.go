@@ -2,6 +2,8 @@ package exchange
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -12,10 +14,13 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
-// swarmProtocols are the versions of the swarm protocol.
-var swarmProtocols = []protocol.ID{frame.Protocol}
+// swarmProtocols are the versions of the swarm protocol, the best first.
+var swarmProtocols = []protocol.ID{frame.Protocol2, frame.Protocol}
+
+func carriesFrames(s network.Stream) bool { return slices.Contains(swarmProtocols, s.Protocol()) }
 
 // member is a peer that speaks the swarm protocol. Outside the loop only its streams and atomics are used.
 type member struct {
@@ -33,20 +38,23 @@ type member struct {
 // membership and returns nil.
 func (d *driver) addMember(ctx context.Context, p peer.ID) *member {
 	x := d.x
-	if x.o.Links == nil || x.speaks(p, swarmProtocols) == "" {
+	version := x.speaks(p, swarmProtocols)
+	if x.o.Links == nil || version == "" {
 		d.dropMember(ctx, p)
 		return nil
 	}
-	m := d.members[p]
+	m, rtt := d.members[p], x.host.Peerstore().LatencyEWMA(p)
 	if m == nil {
+		rtt = x.firstRTT(p)
 		m = &member{remote: x.newRemote(p, swarmProtocols, upload.PathDepthMax), relayed: x.allConns(p, isRelayed)}
 		m.control.ordered = true
 		d.members[p] = m
 		d.dropBitswapPeer(ctx, p)
 	}
 	conns := len(x.host.Network().ConnsToPeer(p))
-	rtt := x.host.Peerstore().LatencyEWMA(p)
-	d.stepSwarm(ctx, swarm.PeerUp{Peer: p, Conns: conns, RTT: rtt, Near: x.allConns(p, x.isNear), Preferred: x.prefers(p)})
+	d.stepSwarm(ctx, swarm.PeerUp{
+		Peer: p, Conns: conns, RTT: rtt, Near: x.allConns(p, x.isNear), Preferred: x.prefers(p), Resumes: version == frame.Protocol2,
+	})
 	return m
 }
 
@@ -108,6 +116,8 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 	}
 	m.inControl = s
 	switch f := f.(type) {
+	case frame.Close:
+		d.stopWrites(channelID{p, f.Channel})
 	case frame.End:
 		d.x.closeChannel(channelID{p, f.Channel})
 	case frame.Open, frame.Have:
@@ -116,12 +126,18 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 	d.stepSwarm(ctx, swarm.Frames{Peer: p, Frames: []frame.Frame{f}})
 }
 
-// inboundEnded handles the end of an inbound stream, which matters if it is a peer's control stream.
-func (d *driver) inboundEnded(ctx context.Context, p peer.ID, s network.Stream) {
+// inboundEnded handles the end of an inbound stream, which matters if it is a peer's control stream, or if this side
+// has cut it off: the peer may not notice that its answers are lost.
+func (d *driver) inboundEnded(ctx context.Context, p peer.ID, s network.Stream, err error) {
 	if r := d.resting[p]; r != nil && r.stream == s {
 		*r = rest{}
 	}
-	if m := d.members[p]; m != nil && m.inControl == s {
+	m := d.members[p]
+	if m == nil || m.inControl == nil {
+		return
+	}
+	cutOff := errors.Is(err, errSlow) && s.Conn() == m.inControl.Conn()
+	if m.inControl == s || cutOff {
 		d.restartMember(ctx, m)
 	}
 }
@@ -134,7 +150,7 @@ func (d *driver) ping(ctx context.Context, m *member) {
 	}
 	m.pinged = true
 	d.async(ctx, func() any {
-		ctx, cancel := context.WithTimeout(ctx, answerTime)
+		ctx, cancel := netpath.WithTimeout(ctx, d.x.host, m.id, answerTime)
 		defer cancel()
 		if r := <-ping.Ping(ctx, d.x.host, m.id); r.Error != nil {
 			d.x.log.Debug("ping", "peer", m.id, "err", r.Error)
@@ -178,4 +194,29 @@ func (x *Exchange) writeControl(ctx context.Context, m *member, frames ...frame.
 		x.post(ctx, func(ctx context.Context, d *driver) { d.restartMember(ctx, m) })
 	}
 	return err
+}
+
+// write is a reply to a member that is being written.
+type write struct {
+	channel channelID // of the member
+	stop    context.CancelFunc
+}
+
+// beginWrite runs serve outside the loop, with a context that ends if the peer closes its channel.
+func (d *driver) beginWrite(ctx context.Context, seq uint64, channel channelID, serve func(context.Context) swarm.Served) {
+	writing, stop := context.WithCancel(ctx)
+	d.writes[seq] = write{channel, stop}
+	d.async(ctx, func() any {
+		defer stop()
+		return serve(writing)
+	})
+}
+
+// stopWrites ends the replies on a closed channel, which would occupy a slow line for minutes.
+func (d *driver) stopWrites(channel channelID) {
+	for _, w := range d.writes {
+		if w.channel == channel {
+			w.stop()
+		}
+	}
 }

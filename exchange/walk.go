@@ -123,7 +123,7 @@ func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNo
 			f.Items, size = nil, 0
 		}
 		switch last := len(f.Items) - 1; {
-		case w.Nodes() <= a.From: // the peer has this part of the walk already
+		case w.Nodes() < a.From, node && w.Nodes() == a.From: // the peer has this part of the walk already
 		case node:
 			f.Items = append(f.Items, frame.Item{Data: b.RawData()})
 			size += b.Size()

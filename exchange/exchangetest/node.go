@@ -107,7 +107,7 @@ func (n *Node) Start() {
 	o := swap.Options{Seed: seed, Search: n.Search, Uploads: uploads, Appetite: &n.Appetite}
 	if n.Protocols != BitswapOnly {
 		n.Swarm = swarm.New(swarm.Options{Seed: seed, Uploads: uploads, Appetite: &n.Appetite})
-		o.Shared = n.Swarm.Shared
+		o.Shared, o.Covers = n.Swarm.Shared, n.Swarm.Covers
 	}
 	if n.Protocols != SwarmOnly {
 		n.Swap = swap.New(o)

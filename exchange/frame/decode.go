@@ -28,6 +28,8 @@ func Decode(buf []byte) (Frame, error) {
 		f = p.open()
 	case typeRequest:
 		f = Request{p.channel(), p.ranges()}
+	case typeResume:
+		f = Resume{p.channel(), p.number(), int(p.upTo(block.SizeMax))}
 	case typeCancel:
 		f = Cancel{p.channel(), p.ranges()}
 	case typeGot:
@@ -42,6 +44,8 @@ func Decode(buf []byte) (Frame, error) {
 		f = Have{p.channel(), p.ranges()}
 	case typeBlock:
 		f = Block{p.channel(), p.number(), p.bytes(p.Len())}
+	case typePart:
+		f = p.part()
 	case typeMiss:
 		f = Miss{p.channel(), MissReason(p.upTo(0xff)), p.ranges()}
 	case typeAllow:
@@ -64,6 +68,36 @@ func Decode(buf []byte) (Frame, error) {
 		return nil, err
 	}
 	return f, nil
+}
+
+// DecodeHead decodes the first bytes of a frame that has length bytes. For a Block or Part it returns a Part with the
+// data so far, a slice of head. For Nodes it returns only the channel. For all else it returns nil.
+func DecodeHead(head []byte, length int) Frame {
+	if len(head) == 0 || length > SizeMax {
+		return nil
+	}
+
+	p := &parser{binread.New(head[1:], ErrMalformed)}
+	var f Frame
+	switch head[0] {
+	case typeNodes:
+		f = Nodes{Channel: p.channel()}
+	case typeBlock:
+		part := Block{p.channel(), p.number(), p.bytes(p.Len())}.AsPart()
+		part.Size = min(part.Size+length-len(head), block.SizeMax)
+		f = part
+	case typePart:
+		part := p.part()
+		if part.Offset+len(part.Data)+length-len(head) > part.Size {
+			return nil
+		}
+		f = part
+	}
+
+	if p.Err() != nil {
+		return nil
+	}
+	return f
 }
 
 // parser reads the fields of a frame's body.
@@ -120,6 +154,15 @@ func (p *parser) open() Open {
 	f.Root, f.From, f.Leaves, f.Credit = p.cid(), p.number(), p.number(), p.number()
 	for range p.count(StopsMax, 2) {
 		f.Stops = append(f.Stops, p.cid())
+	}
+	return f
+}
+
+// part reads a Part, which must lie within its leaf.
+func (p *parser) part() Part {
+	f := Part{p.channel(), p.number(), int(p.upTo(block.SizeMax)), p.number(), p.bytes(p.Len())}
+	if end := f.Offset + len(f.Data); end > f.Size {
+		p.Fail(fmt.Errorf("part up to byte %d of %d: %w", end, f.Size, ErrMalformed))
 	}
 	return f
 }

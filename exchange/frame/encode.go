@@ -28,18 +28,29 @@ func NewWriter(w io.Writer) *Writer {
 func (w *Writer) Write(frames ...Frame) error {
 	for _, f := range frames {
 		w.head = f.encode(w.head[:0])
-		leaf, _ := f.(Block)
-		size := len(w.head) + len(leaf.Data)
+		data := leafData(f)
+		size := len(w.head) + len(data)
 		if size > SizeMax {
 			return fmt.Errorf("write frame of %d bytes: %w", size, ErrLimit)
 		}
 		w.w.Write(binary.AppendUvarint(w.w.AvailableBuffer(), uint64(size)))
 		w.w.Write(w.head)
-		w.w.Write(leaf.Data)
+		w.w.Write(data)
 	}
 	// A bufio.Writer remembers its first error and returns it here.
 	if err := w.w.Flush(); err != nil {
 		return fmt.Errorf("write frames: %w", err)
+	}
+	return nil
+}
+
+// leafData returns the bytes that encode leaves out.
+func leafData(f Frame) []byte {
+	switch f := f.(type) {
+	case Block:
+		return f.Data
+	case Part:
+		return f.Data
 	}
 	return nil
 }
@@ -56,6 +67,14 @@ func (Idle) encode(b encoder) encoder      { return append(b, typeIdle) }
 func (f Offer) encode(b encoder) encoder   { return append(b, typeOffer).cid(f.Root).varint(f.Size) }
 func (Ping) encode(b encoder) encoder      { return append(b, typePing) }
 func (f Pong) encode(b encoder) encoder    { return append(b, typePong).varint(f.Clock) }
+
+func (f Resume) encode(b encoder) encoder {
+	return b.on(typeResume, f.Channel).numbers(f.Number, f.Offset)
+}
+
+func (f Part) encode(b encoder) encoder {
+	return b.on(typePart, f.Channel).numbers(f.Number, f.Size, f.Offset)
+}
 
 func (f Index) encode(b encoder) encoder {
 	return b.on(typeIndex, f.Channel).numbers(f.Nodes, f.Leaves, f.Pushed)

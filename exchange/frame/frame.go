@@ -13,6 +13,7 @@
 //	0x12 Cancel   channel, ranges
 //	0x13 Got      channel, ranges
 //	0x14 Close    channel
+//	0x15 Resume   channel, number, offset
 //	0x20 Nodes    channel, items to the end of the frame: 2×length, bytes, of a node,
 //	              or 2×count+1 of leaves
 //	0x21 Index    channel, nodes, leaves, pushed
@@ -22,6 +23,7 @@
 //	0x25 Allow    size
 //	0x26 End      channel, reason
 //	0x27 Idle
+//	0x28 Part     channel, number, size, offset, bytes to the end of the frame
 //	0x30 Offer    root, size
 //	0x31 Ping
 //	0x32 Pong     clock
@@ -42,6 +44,9 @@ import (
 
 // Protocol is the libp2p protocol ID of streams of frames.
 const Protocol = "/p2pnode/swarm/1"
+
+// Protocol2 is the ID of version 2, which adds Resume and Part.
+const Protocol2 = "/p2pnode/swarm/2"
 
 // Limits on frames.
 const (
@@ -66,6 +71,7 @@ const (
 	typeCancel  = 0x12
 	typeGot     = 0x13
 	typeClose   = 0x14
+	typeResume  = 0x15
 	typeNodes   = 0x20
 	typeIndex   = 0x21
 	typeHave    = 0x22
@@ -74,6 +80,7 @@ const (
 	typeAllow   = 0x25
 	typeEnd     = 0x26
 	typeIdle    = 0x27
+	typePart    = 0x28
 	typeOffer   = 0x30
 	typePing    = 0x31
 	typePong    = 0x32
@@ -81,7 +88,7 @@ const (
 
 // Frame is one of the types below.
 type Frame interface {
-	// encode appends the frame to b, without its length and without the data of a Block.
+	// encode appends the frame to b, without its length and without the data of a Block or Part.
 	encode(b encoder) encoder
 }
 
@@ -110,6 +117,11 @@ type (
 	Request struct {
 		Channel uint32
 		Ranges  []Range
+	}
+	// Resume is a Request for one leaf whose first Offset bytes the sender has. A Part may answer it.
+	Resume struct {
+		Channel        uint32
+		Number, Offset int
 	}
 	// Cancel withdraws requests that were not answered yet.
 	Cancel struct {
@@ -148,6 +160,12 @@ type (
 		Number  int
 		Data    []byte
 	}
+	// Part is the bytes at Offset of a leaf that has Size bytes.
+	Part struct {
+		Channel              uint32
+		Number, Size, Offset int
+		Data                 []byte
+	}
 	// Miss answers requests with no block.
 	Miss struct {
 		Channel uint32
@@ -164,6 +182,11 @@ type (
 		Reason  EndReason
 	}
 )
+
+// AsPart returns the leaf as its own largest part.
+func (f Block) AsPart() Part {
+	return Part{Channel: f.Channel, Number: f.Number, Size: len(f.Data), Data: f.Data}
+}
 
 // Offer advertises a DAG that the sender has, and that the receiver may want.
 type Offer struct {

@@ -2,6 +2,7 @@ package frame_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -79,13 +80,19 @@ func randomFrame(t testing.TB, rng *rand.Rand, kind int) frame.Frame {
 		return frame.Allow{Size: rng.IntN(1 << 24)}
 	case 11:
 		return frame.End{Channel: channel, Reason: frame.EndReason(rng.IntN(4))}
+	case 13:
+		return frame.Resume{Channel: channel, Number: rng.IntN(1 << 20), Offset: rng.IntN(block.SizeMax)}
+	case 14:
+		f := frame.Part{Channel: channel, Number: rng.IntN(1 << 20), Offset: rng.IntN(1 << 20), Data: data()}
+		f.Size = f.Offset + len(f.Data) + rng.IntN(2)
+		return f
 	case 12:
 		return []frame.Frame{frame.Idle{}, frame.Ping{}, frame.Pong{Clock: rng.Int64N(1 << 40)}}[rng.IntN(3)]
 	}
 	return frame.Offer{Root: c(), Size: rng.Int64N(1 << 50)}
 }
 
-const frameKinds = 14
+const frameKinds = 16
 
 func encodeFrames(t testing.TB, frames ...frame.Frame) []byte {
 	t.Helper()
@@ -219,6 +226,38 @@ func FuzzDecode(f *testing.F) {
 		again, err := readFrame(wire.NewReader(bytes.NewReader(encodeFrames(t, f))))
 		if err != nil || !reflect.DeepEqual(again, f) {
 			t.Fatalf("read %+v, %v, wrote %+v", again, err, f)
+		}
+	})
+}
+
+// FuzzDecodeHead: a head stays within its leaf, and is the beginning of what the whole frame holds.
+func FuzzDecodeHead(f *testing.F) {
+	rng := rand.New(rand.NewPCG(7, 8))
+	for kind := range frameKinds {
+		encoded := encodeFrames(f, randomFrame(f, rng, kind))
+		_, n := binary.Uvarint(encoded)
+		f.Add(encoded[n:], uint(20))
+	}
+	f.Fuzz(func(t *testing.T, in []byte, cut uint) {
+		cut %= uint(len(in) + 1)
+		head, ok := frame.DecodeHead(in[:cut], len(in)).(frame.Part)
+		if !ok {
+			return
+		}
+		if head.Offset+len(head.Data) > head.Size || head.Size > block.SizeMax {
+			t.Fatalf("%d bytes at %d of %d", len(head.Data), head.Offset, head.Size)
+		}
+
+		whole, err := frame.Decode(in)
+		if err != nil {
+			return
+		}
+		if b, ok := whole.(frame.Block); ok {
+			whole = b.AsPart()
+		}
+		head.Data = append(bytes.Clone(head.Data), in[cut:]...)
+		if !bytes.Equal(encodeFrames(t, head), encodeFrames(t, whole)) {
+			t.Fatalf("the head and the rest make %+v, the frame is %+v", head, whole)
 		}
 	})
 }

@@ -56,6 +56,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/internal/machine"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
@@ -69,6 +70,11 @@ type Options struct {
 	Uploads *upload.Scheduler
 	// Shared finds a block among the leaves that the swarm machine serves. Default: there are none.
 	Shared func(cid.Cid) (upload.Leaf, bool)
+	// Covers reports whether the swarm machine gets a session's block from a peer, which is then not asked for it
+	// here. Default: it gets none.
+	Covers func(session uint64, p peer.ID, c cid.Cid) bool
+	// Path estimates the path from a peer. Default: nothing is known of it.
+	Path func(peer.ID) source.Path
 	// Appetite bounds the requests to peers that are not near. Default: no limit.
 	Appetite *flow.Appetite
 	// MayServe reports whether a peer may have a block; if not, the block counts as absent. Default: all may.

@@ -41,6 +41,12 @@ func (m *Machine) received(r *remote, e Received) {
 // receiving counts the bytes of an incomplete message, so that a peer that sends a large block over a slow link is
 // neither silent nor of unknown speed.
 func (m *Machine) receiving(r *remote, e Receiving) {
+	if r.arriving == 0 && len(r.assigned) > 0 {
+		r.sends = r.assigned[0]
+	}
+	if r.sends != nil {
+		r.arriving = min(r.arriving+e.Size, block.SizeMax)
+	}
 	if len(r.assigned) == 0 {
 		return
 	}
@@ -57,6 +63,7 @@ func (m *Machine) receiving(r *remote, e Receiving) {
 // block takes a verified block from a peer. One that is not wanted is a duplicate if its want has ended lately, and
 // junk otherwise.
 func (m *Machine) block(r *remote, b block.Block) {
+	r.arriving, r.sends = 0, nil
 	w := m.wantFrom(r, b.Cid())
 	if w == nil {
 		if m.ended.has(m.now, b.Cid()) || m.unanswered.has(m.now, b.Cid()) {

@@ -39,8 +39,10 @@ type remote struct {
 	src      source.Source
 	assigned []*want // oldest first
 	asked    map[*want]struct{}
-	open     int // unanswered entries, WANT_HAVEs included
-	batch    int // bytes of its last message with several blocks
+	open     int   // unanswered entries, WANT_HAVEs included
+	batch    int   // bytes of its last message with several blocks
+	arriving int   // bytes since its last block
+	sends    *want // its oldest when these began
 	memberOf []*session
 	record   record
 
@@ -70,6 +72,10 @@ func (m *Machine) peerUp(e PeerUp) {
 	r.ledger, r.outsider = m.newLedger(r), m.isOutsider(r)
 	r.src = source.Make(policy(), m.o.Appetite)
 	r.src.Near, r.ledger.up.Near, r.src.Window.RTT = e.Near, e.Near, e.RTT
+	r.ledger.up.RTT = e.RTT
+	if m.o.Path != nil {
+		r.src.Estimate = func() source.Path { return m.o.Path(r.id) }
+	}
 	r.src.Timer.Fire = func() { m.checkDeadlines(r) }
 	r.outbox.flushAt.Fire = func() { m.outboxes.Touch(&r.outbox.Outbox) }
 	r.outbox.resendAt.Fire = func() { m.resend(r) }

@@ -49,6 +49,7 @@ type search struct {
 	dialErr     error            // of the dial of first, or else of the last one that failed
 	dialing     map[peer.ID]bool
 
+	coming         bool      // see awaitsComing
 	lastExpectedAt time.Time // when a peer was last expected to answer
 	silentSince    time.Time // when only silent peers were first left; zero if never
 }
@@ -133,11 +134,28 @@ func (m *Machine) advanceSearch(w *want) {
 	}
 
 	// Look for further providers, and give up if nothing is left to wait for.
+	if m.awaitsComing(w) {
+		open++
+	}
 	m.maybeLookUp(w, open, left)
 	if m.maybeFail(w, open, left) {
 		return
 	}
 	m.alarms.Set(&ps.timer, m.now.Add(searchPeriod))
+}
+
+// awaitsComing reports whether a peer may send an unassigned block without a further request. When a long wait of that
+// kind ends, the lookups begin anew: their results are old, and the peer may need another dial.
+func (m *Machine) awaitsComing(w *want) bool {
+	ps, was := w.search, w.search.coming
+	ps.coming = w.assignee == nil && slices.ContainsFunc(m.order, func(r *remote) bool { return m.isComing(w, r) })
+	switch {
+	case ps.coming:
+		ps.lastExpectedAt = m.now
+	case was && w.assignee == nil && m.now.Sub(ps.began) >= undialableTime:
+		ps.began, ps.lookups = m.now, 0
+	}
+	return ps.coming
 }
 
 // assigneeHesitates reports whether a session's first want should move to another peer: its assignee has never sent
@@ -177,7 +195,7 @@ func (m *Machine) openAsks(w *want) int {
 func (m *Machine) unasked(w *want) []*remote {
 	var list []*remote
 	for _, r := range m.order {
-		if !r.src.IsStalled() && r.open < entriesMax && w.ask(r) == nil && w.permits(r) {
+		if !r.src.IsStalled() && r.open < entriesMax && w.ask(r) == nil && w.permits(r) && !m.isComing(w, r) {
 			list = append(list, r)
 		}
 	}

@@ -32,6 +32,7 @@ func (m *Machine) watch(r *remote) {
 
 // checkDeadlines runs when the peer's timer fires, at a deadline or at the end of its backoff.
 func (m *Machine) checkDeadlines(r *remote) {
+	r.src.Survey(m.now)
 	switch {
 	case r.src.IsStalled():
 		m.tryAgain(r)
@@ -102,6 +103,12 @@ func (m *Machine) tryAgain(r *remote) {
 		retryable := a.state == silent || a.state == saidHave || a.state == provider
 		return w.assignee != nil || !retryable
 	})
+	if slices.ContainsFunc(probe, func(w *want) bool { return m.isOnPath(w, r) }) {
+		m.becomeStalled(r) // a probe would queue behind its own block
+		return
+	}
+
+	probe = slices.DeleteFunc(probe, func(w *want) bool { return m.isComing(w, r) })
 	slices.SortStableFunc(probe, func(a, b *want) int { return a.ask(r).failures - b.ask(r).failures })
 	for _, w := range probe[:min(len(probe), probeWants)] {
 		m.becomeAssigned(w, r)
@@ -119,6 +126,8 @@ const (
 	// The first retry is immediate, since the deadline was generous. Later ones wait pauseMin, doubling up to pauseMax.
 	pauseMin = 250 * time.Millisecond
 	pauseMax = 8 * time.Second
+	// busyMax is how long an overdue block is awaited on a busy path: the time of 1 MiB at 8 kbit/s, and some more.
+	busyMax = 20 * time.Minute
 )
 
 // refused reports whether r has been asked for the block in vain.
@@ -130,6 +139,9 @@ func (w *want) refused(r *remote) bool {
 // mayAsk reports whether r can be asked for the block now: for the first time, or
 // again.
 func (m *Machine) mayAsk(w *want, r *remote) bool {
+	if m.isComing(w, r) {
+		return false
+	}
 	if !w.refused(r) {
 		return true
 	}
@@ -138,6 +150,32 @@ func (m *Machine) mayAsk(w *want, r *remote) bool {
 		return false // a stalled peer gets probes instead; see tryAgain
 	}
 	return a.failures < 2 || !m.now.Before(a.at.Add(backoff.Delay(pauseMin, pauseMax, a.failures-2)))
+}
+
+// isComing reports whether r may send the block without a further request: through the swarm, or because an earlier
+// answer waits on its busy path. Other peers are asked meanwhile, and the want does not fail.
+func (m *Machine) isComing(w *want, r *remote) bool {
+	if m.isOnPath(w, r) {
+		return true
+	}
+	uncovered := func(s *session) bool { return !m.o.Covers(s.id, r.id, w.cid) }
+	return m.o.Covers != nil && !slices.ContainsFunc(w.sessions, uncovered)
+}
+
+// isOnPath reports whether an overdue block is probably on its way.
+func (m *Machine) isOnPath(w *want, r *remote) bool {
+	a := w.ask(r)
+	if a == nil || a.state != silent || a.failures == 0 || !a.listed {
+		return false
+	}
+
+	r.src.Survey(m.now)
+	late := m.now.Sub(a.at)
+	if r.src.Path.Busy {
+		return late < busyMax
+	}
+	// A muxer hands over only whole frames, so the first bytes of a message show only below it.
+	return r.src.Path.Flowing && r.src.OnProbation() && late < silenceMax
 }
 
 // lost reports whether the request or its answer may have been lost. A peer without DONT_HAVE

@@ -41,6 +41,7 @@ type SessionInfo struct {
 	Peers, Wants int
 	Phase        string // "idle", "fetching", "asking", "searching" or "connecting"
 	Asks         []Asked
+	Arriving     map[peer.ID]int // bytes of unfinished messages that probably hold its blocks
 }
 
 // Asked counts a session's open requests to one peer.
@@ -71,7 +72,11 @@ func (m *Machine) SessionInfo(id uint64) SessionInfo {
 		i.Phase = "asking"
 	}
 
+	i.Arriving = make(map[peer.ID]int)
 	for _, r := range m.order {
+		if r.arriving > 0 && r.sends != nil && m.wants[r.sends.cid] == r.sends && s.holds(r.sends) {
+			i.Arriving[r.id] = r.arriving
+		}
 		n := 0
 		for _, w := range r.assigned {
 			if s.holds(w) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // loadsMax is how many DAGs are walked at a time on behalf of other peers.
@@ -93,6 +94,9 @@ func (m *Machine) admit(l *link) {
 		m.send(l.r, frame.Have{Channel: f.Channel, Ranges: part})
 	}
 	m.uploads.Rotate()
+	if early := l.theirs.early; early != nil && !m.handleRequest(l, early, 0) {
+		m.do(Report{Peer: l.r.id, Fault: fault.ExchangeFrame})
+	}
 	if l.mine.state == channelClosed && d.fetch != nil && d.fetch.left > 0 && m.mayOpen(l.r, d) {
 		m.openMine(l, false)
 	}

@@ -186,6 +186,7 @@ func (m *Machine) restrict(e Restrict) {
 
 // reconsiderFetch applies a change of the sessions that fetch a DAG, or of their restrictions.
 func (m *Machine) reconsiderFetch(d *dag) {
+	d.fetch.unmixed = true // the earlier senders and the later ones may belong to different audiences
 	for _, l := range slices.Clone(d.links) {
 		m.reconsiderLink(l)
 	}

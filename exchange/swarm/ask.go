@@ -14,12 +14,13 @@ type ask struct {
 	successor *link // to be asked once this peer has confirmed the cancel
 }
 
-// ask asks the peer for a leaf.
+// ask asks the peer for a leaf, or expects it again if the peer still owes it.
 func (m *Machine) ask(l *link, i int) {
 	r, f := l.r, l.d.fetch
 	if r.asked == 0 {
 		r.src.Window.Begin(m.now)
 		r.src.Expect(m.now)
+		r.crawl = crawl{}
 	}
 	a := &ask{Ask: source.Ask{Size: f.leafSize, Since: m.now}, leaf: i}
 	f.busy.add(i)
@@ -28,7 +29,11 @@ func (m *Machine) ask(l *link, i int) {
 	l.asks, l.byLeaf[i] = append(l.asks, a), a
 	r.asked++
 	r.src.Pending += a.Size
-	l.asking = append(l.asking, i)
+	if l.lapsed[i] {
+		delete(l.lapsed, i)
+	} else {
+		l.asking = append(l.asking, i)
+	}
 	m.outboxes.Touch(&r.outbox.Outbox)
 	m.watch(r)
 }
@@ -98,7 +103,9 @@ func (d *dag) askedOf(i int) int {
 	return count(d.links, func(l *link) bool { return l.askFor(i) != nil })
 }
 
+// takeBackAll ends all requests to the peer, whose answers will not come.
 func (m *Machine) takeBackAll(l *link) {
+	clear(l.lapsed)
 	l.asking = l.asking[:0]
 	for _, a := range slices.Clone(l.asks) {
 		m.takeBack(l, a)

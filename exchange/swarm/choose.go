@@ -67,11 +67,28 @@ func (m *Machine) fill(d *dag) {
 	for l, leaf := m.choose(d); l != nil; l, leaf = m.choose(d) {
 		m.ask(l, leaf)
 	}
+	m.askEarly(d)
 	m.steal(d)
 	if f := d.fetch; !f.review.IsSet() && slices.ContainsFunc(d.links, func(l *link) bool { return l.r.bitswap && len(l.asks) > 0 }) {
 		m.alarms.Set(&f.review, m.now.Add(source.ReviewTime))
 	}
 	m.watchShortage(d)
+}
+
+// askEarly requests a DAG's only leaf before a likely sender has answered the Open, which saves a round trip. A leaf
+// that has begun to arrive waits, since a server keeps no early Resume.
+func (m *Machine) askEarly(d *dag) {
+	f := d.fetch
+	if len(d.leaves) != 1 || f.allAsked() || f.sender != "" {
+		return
+	}
+	l := find(d.links, func(l *link) bool {
+		return l.mine.state == channelOpening && !l.r.src.IsStalled() && l.r.resumes && f.isSender(l.r)
+	})
+	if l != nil && !l.mine.askedEarly {
+		l.mine.askedEarly = true
+		m.ask(l, 0)
+	}
 }
 
 // choose returns the cheapest peer that has room and a free leaf, or nil. A peer that would delay
@@ -219,7 +236,7 @@ func (m *Machine) steal(d *dag) {
 		if !ok {
 			continue
 		}
-		if c.begun() && !anyProven { // the usual time for a leaf is still unknown
+		if c.begun() && !anyProven && !c.from.crawls() { // the usual time for a leaf is still unknown
 			continue
 		}
 
@@ -238,7 +255,7 @@ func (m *Machine) steal(d *dag) {
 }
 
 // maySteal reports whether the peer may take over a request. Among proven peers a new one may only
-// if it is idle and most leaves are still to come, which leaves time to recover.
+// if it is idle and most leaves are still to come, which leaves time to recover, or if a peer crawls.
 func (m *Machine) maySteal(l *link, anyProven bool) bool {
 	if l.steals == stealsMax || !l.hasRoom() || m.awaitsTrial(l) {
 		return false
@@ -246,7 +263,7 @@ func (m *Machine) maySteal(l *link, anyProven bool) bool {
 	if !l.r.src.Near && m.atLimit() {
 		return false
 	}
-	if l.r.src.State() == source.Proven || !anyProven {
+	if l.r.src.State() == source.Proven || !anyProven || slices.ContainsFunc(l.d.links, (*link).crawls) {
 		return true
 	}
 	return m.isIdle(l.r) && 2*l.d.have.count() < len(l.d.leaves)
@@ -270,6 +287,9 @@ func (c candidate) timeLeft(now time.Time) time.Duration {
 	left := src.Window.Finish(max(0, c.ahead))
 	if src.Partial == 0 {
 		left += now.Sub(c.ask.Since)
+	}
+	if r := c.from.r; c.from.crawls() {
+		left = max(left, r.crawl.timeFor(max(c.ahead, r.timing.left)))
 	}
 	return left
 }
@@ -318,6 +338,8 @@ func (m *Machine) mayMove(c candidate, to *link, endgame bool) bool {
 	switch {
 	case !to.offers(m.now, a.leaf) || !to.d.fetch.need.has(a.leaf):
 		return false
+	case c.begun() && to.r.crawl.periods > 0 && c.from.crawls() && to.r.crawl.rate < 2*c.from.r.crawl.rate:
+		return false // it has crawled too
 	case c.begun() && (!endgame || to.d.askedOf(a.leaf) > 1):
 		return false
 	case m.isIdle(to.r):

@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"slices"
+	"time"
 
 	"github.com/ipfs/go-cid"
 )
@@ -46,19 +47,36 @@ func (m *Machine) Seeks(root cid.Cid) bool {
 	return d != nil && d.fetch != nil && d.state == dagAsked
 }
 
+// ExpectsNodes reports whether the DAG of a fetch is about to become known.
+func (m *Machine) ExpectsNodes(id uint64) bool {
+	d := m.fetches[id]
+	if d == nil || d.state == dagKnown {
+		return false
+	}
+	return d.state == dagLoading || slices.ContainsFunc(d.links, m.answersInTime)
+}
+
+// answersInTime reports whether the peer owes the answer to an Open, or nodes, and is not late for its path.
+func (m *Machine) answersInTime(l *link) bool {
+	src := &l.r.src
+	return l.owesAnswer() && !src.IsStalled() && m.now.Sub(l.mine.activeAt) < src.IdleTimeout()+time.Duration(l.mine.arriving)*nodeByteTime
+}
+
+// nodeByteTime is the time that a byte of nodes earns its sender. Below that rate, 16 kbit/s, a reader tries others by CID.
+const nodeByteTime = 500 * time.Microsecond
+
 // settle reaches a verdict once the DAG is known, or the peers have had their time to answer.
 func (m *Machine) settle(d *dag) {
 	f := d.fetch
 	if f == nil || f.verdict == verdictKnown || d.state == dagLoading {
 		return
 	}
-	mayAnswer := func(l *link) bool { return l.owesAnswer() && m.now.Sub(l.mine.activeAt) < l.r.src.IdleTimeout() }
 	mayLearn := func(l *link) bool { return l.mine.state == channelOpen }
 	switch age := m.now.Sub(f.began); {
 	case d.state == dagKnown:
 		m.becomeSettled(f, verdictKnown)
 	case f.verdict == verdictUnknown:
-	case age < settleMax && slices.ContainsFunc(d.links, mayAnswer):
+	case age < settleMax && slices.ContainsFunc(d.links, m.answersInTime):
 		m.alarms.Set(&f.settle, m.now.Add(graceTime))
 	case age < graceTime && slices.ContainsFunc(d.links, mayLearn):
 		m.alarms.Set(&f.settle, f.began.Add(graceTime))

@@ -31,10 +31,6 @@ const (
 	// nodesGapMin once some nodes have arrived.
 	answerTrips = 4
 	nodesGapMin = time.Second
-	// A slow peer may be silent for the time of pauseSize bytes, up to pauseMax: yamux delivers 64 KiB at once, and a
-	// lost packet holds up those behind it. Asking it again would only put a second copy on its link.
-	pauseSize = 128 << 10
-	pauseMax  = 30 * time.Second
 
 	forever = time.Duration(math.MaxInt64)
 )
@@ -46,12 +42,18 @@ func (m *Machine) watch(r *remote) {
 
 // checkDeadlines runs when the peer's timer fires.
 func (m *Machine) checkDeadlines(r *remote) {
+	r.src.Survey(m.now)
+	if r.src.Path.Flowing {
+		r.src.Heard(m.now)
+	}
+
 	switch {
 	case r.src.IsStalled():
 		r.src.BecomeActive(m.now)
 		m.seekAll()
 	case r.owes() && r.untilStall(m.now) <= 0:
 		m.do(Report{Peer: r.id, Fault: fault.ExchangeStall})
+		m.lowerStanding(r)
 		m.becomeStalled(r)
 	case r.untilDoubt(m.now) <= 0:
 		for _, l := range r.links {
@@ -82,25 +84,21 @@ func (r *remote) untilDeadline(now time.Time) time.Duration {
 }
 
 func (r *remote) untilStall(now time.Time) time.Duration {
-	left := max(r.src.IdleTimeout(), r.timing.pause) - now.Sub(r.src.HeardAt())
+	left := r.src.IdleTimeout() - now.Sub(r.src.HeardAt())
 	if r.asked > 0 {
-		left = min(left, max(upload.WaitMax, r.timing.pause)-now.Sub(r.src.ProgressAt()))
+		left = min(left, upload.WaitMax+r.src.Path.Delay-now.Sub(r.src.ProgressAt()))
 	}
 	for _, l := range r.links {
 		if l.owesAnswer() {
-			left = min(left, walkTimeMax-now.Sub(l.mine.activeAt))
+			left = min(left, l.untilAbandoned(now))
 		}
 	}
 	return left
 }
 
-// pauseAt returns the silence that is normal at a rate in bytes/s, or 0 if the rate is unknown.
-func pauseAt(rate float64) time.Duration {
-	if rate <= 0 {
-		return 0
-	}
-	seconds := min(pauseSize/rate, pauseMax.Seconds())
-	return time.Duration(seconds * float64(time.Second))
+// untilAbandoned returns how much longer the peer may take for its answer to an Open, or for its next nodes.
+func (l *link) untilAbandoned(now time.Time) time.Duration {
+	return walkTimeMax + source.TimeAtRateMin(l.mine.arriving) - now.Sub(l.mine.activeAt)
 }
 
 // untilDoubt returns how much longer a new peer has, which is forever if there is no reason for
@@ -168,33 +166,51 @@ func (m *Machine) expireCancels(r *remote) {
 				r.record.faults++
 			}
 			m.cancelDelay.Unanswered(&a.Ask, &r.src)
-			m.takeBack(l, a)
+			m.lapse(l, a)
 		}
 	}
 }
 
 // progress records that the peer has sent something that it owed.
 func (m *Machine) progress(r *remote) {
+	wasStalled := r.src.IsStalled()
 	r.src.Progress(m.now)
 	r.record.silence = 0
+	r.standing = trusted
+	if wasStalled {
+		m.revive(r)
+		m.seekAll()
+	}
 	m.watch(r)
 }
 
-// becomeStalled takes back everything that the peer owes and starts its backoff.
+// becomeStalled frees everything that the peer owes for others, and starts its backoff.
 func (m *Machine) becomeStalled(r *remote) {
 	r.src.BecomeStalled(m.now, m.rng)
 	r.record.faults++
 	r.noteSilence(m.now)
 	for _, l := range slices.Clone(r.links) {
 		owedNodes := l.owesNodes()
-		if l.owesAnswer() {
+		if l.owesAnswer() && !m.mayStillAnswer(l) {
 			m.closeMine(l)
 		}
-		m.takeBackAll(l)
+		if r.standing == writtenOff {
+			m.takeBackAll(l)
+		}
+		for _, a := range slices.Clone(l.asks) {
+			m.lapse(l, a)
+		}
+		l.asking = l.asking[:0]
 		if owedNodes {
 			m.seek(l.d)
 		} else {
 			m.settle(l.d)
 		}
 	}
+}
+
+// mayStillAnswer reports whether an Open outlasts a stall. That needs a sign that the peer has the DAG.
+func (m *Machine) mayStillAnswer(l *link) bool {
+	likely := l.mine.state == channelOpen || l.d.fetch.isSender(l.r)
+	return likely && l.r.standing != writtenOff && l.untilAbandoned(m.now) > 0
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/machine"
+	"github.com/p2pnode/p2pnode/exchange/internal/partial"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
@@ -57,6 +58,8 @@ type (
 		// Bitswap means that it speaks only bitswap, and the driver translates. It is asked
 		// for leaves, but not for nodes, and swap serves it.
 		Bitswap bool
+		// Resumes means that it speaks version 2.
+		Resumes bool
 	}
 	// PathDepth says how many replies must be written at a time to fill the path to a peer, or 0 if that is unknown.
 	PathDepth struct {
@@ -78,14 +81,13 @@ type (
 		Peer   peer.ID
 		Frames []frame.Frame
 	}
-	// Begun means that the first large frame of a stream has begun to arrive.
-	Begun struct{ Peer peer.ID }
 	// Receiving means that size more bytes of nodes or of a leaf came in.
 	Receiving struct {
 		Peer peer.ID
-		Size int     // bytes
-		Left int     // bytes of the frame that are still to come; 0 if unknown
-		Rate float64 // bytes/s of the frame so far; 0 if unknown
+		Size int // bytes
+		Left int // bytes of the frame that are still to come; 0 if unknown
+		// Head is the frame so far, by frame.DecodeHead. Its bytes must stay as they are until its Leaf or Corrupt.
+		Head frame.Frame
 	}
 	// Walked means that some of the nodes have arrived and were verified.
 	Walked struct {
@@ -109,13 +111,16 @@ type (
 		Channel uint32
 		Number  int
 		Block   block.Block
+		Offset  int  // bytes of it that had come earlier
+		Mixed   bool // some of those came from another peer
 	}
 	// Corrupt is a leaf whose bytes do not match its CID.
 	Corrupt struct {
 		Peer    peer.ID
 		Channel uint32
 		Number  int
-		Size    int // bytes
+		Size    int            // bytes
+		Joined  partial.Prefix // the leaf, if it was resumed
 	}
 	// Sent ends a Send. A failed Send is reported as PeerDown instead, since neither side then knows which frames
 	// the other has received.
@@ -138,6 +143,7 @@ type (
 		Root  cid.Cid
 		Stops []cid.Cid // see Key
 		Order Order
+		Eager bool               // with Parts, the first leaves may still follow the nodes
 		May   func(peer.ID) bool // the peers to which it may name the DAG; nil permits all
 	}
 	// Restrict replaces the May of a Fetch.
@@ -187,12 +193,9 @@ func (e PathLossy) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.noteL
 func (e PathDepth) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.setPathDepth) }
 func (e Provider) apply(m *Machine)   { m.provider(e) }
 func (e Frames) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.frames) }
-func (e Begun) apply(m *Machine)      { machine.From(m.peers[e.Peer], e, m.begun) }
 func (e Receiving) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.receiving) }
 func (e Walked) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.walked) }
 func (e Indexed) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.indexed) }
-func (e Leaf) apply(m *Machine)       { machine.From(m.peers[e.Peer], e, m.leaf) }
-func (e Corrupt) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.corrupt) }
 func (e Sent) apply(m *Machine)       { machine.From(m.peers[e.Peer], e, m.sent) }
 func (e Served) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.served) }
 func (e Fetch) apply(m *Machine)      { m.fetch(e) }
@@ -205,6 +208,16 @@ func (e Missing) apply(m *Machine)    { m.missing(e) }
 func (e Held) apply(m *Machine)       { m.held(e.Blocks) }
 func (e Loaded) apply(m *Machine)     { m.loaded(e) }
 func (Wake) apply(*Machine)           {}
+
+func (e Leaf) apply(m *Machine) {
+	m.parts.Release(e.Peer, e.Channel, e.Number)
+	machine.From(m.peers[e.Peer], e, m.leaf)
+}
+
+func (e Corrupt) apply(m *Machine) {
+	m.parts.Release(e.Peer, e.Channel, e.Number)
+	machine.From(m.peers[e.Peer], e, m.corrupt)
+}
 
 // Action is something that the machine wants done. Actions of one Step are to be begun in
 // order; none of them waits for another.
@@ -247,6 +260,7 @@ type (
 		Seq     uint64
 		Channel uint32
 		Numbers []int
+		Offsets []int // the first byte to send of each
 		Cids    []cid.Cid
 	}
 	// Settled says that Claim's answers for these fetches are decided, or have changed.
@@ -263,6 +277,7 @@ type (
 		IDs   []uint64
 		Block block.Block
 		From  peer.ID
+		Mixed bool // From has sent only its end
 	}
 	// Report reports a peer's misbehaviour.
 	Report struct {

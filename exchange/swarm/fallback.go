@@ -27,14 +27,15 @@ const (
 
 // shortage tracks the needed leaves that no peer offers.
 type shortage struct {
-	handedOver leaves    // reported in a Lack
-	recalled   bool      // see recall
-	active     bool      // the last scan found some that are not handed over
-	since      time.Time // when it became active
-	scannedAt  time.Time
-	gainedAt   time.Time // when a peer last gained a leaf
-	appearedAt time.Time // when a peer last gained a leaf that no other had
-	rescan     alarm.Alarm
+	handedOver  leaves    // reported in a Lack
+	recalled    bool      // see recall
+	rivalSought bool      // see seekRival
+	active      bool      // the last scan found some that are not handed over
+	since       time.Time // when it became active
+	scannedAt   time.Time
+	gainedAt    time.Time // when a peer last gained a leaf
+	appearedAt  time.Time // when a peer last gained a leaf that no other had
+	rescan      alarm.Alarm
 }
 
 // watchShortage scans for leaves that no peer offers, at most once in scanTime.
@@ -132,9 +133,13 @@ func (m *Machine) unoffered(d *dag) iter.Seq[int] {
 func (m *Machine) isOffered(d *dag, i int) bool {
 	return d.stock.Holders(i) > 0 && slices.ContainsFunc(d.links, func(l *link) bool {
 		r := l.r
-		unchokes := !r.grant.isChoked() || m.now.Sub(r.grant.chokedAt) < chokedMax
-		return unchokes && !r.src.IsStalled() && !r.isMute() && l.has.has(i) && (l.mine.state != channelClosed || d.fetch.permits(r.id))
+		return m.unchokes(r) && !r.src.IsStalled() && !r.isMute() && l.has.has(i) && (l.mine.state != channelClosed || d.fetch.permits(r.id))
 	})
+}
+
+// unchokes reports whether the peer accepts requests, or is likely to again.
+func (m *Machine) unchokes(r *remote) bool {
+	return !r.grant.isChoked() || m.now.Sub(r.grant.chokedAt) < chokedMax
 }
 
 // expected returns the requested leaves, less those asked of mute peers.
@@ -167,8 +172,7 @@ func (m *Machine) reclaim(l *link, i int) {
 // download. It would get each request in both protocols. That happens once, so a liar costs one round trip.
 func (m *Machine) recall(d *dag, r *remote) {
 	f, s := d.fetch, &d.fetch.shortage
-	isSender := !r.bitswap && (len(f.may) == len(f.ids) || f.isProvider(r.id))
-	if s.recalled || !isSender || s.handedOver.count() != f.left {
+	if s.recalled || !f.isSender(r) || s.handedOver.count() != f.left {
 		return
 	}
 	clear(s.handedOver)
@@ -177,8 +181,7 @@ func (m *Machine) recall(d *dag, r *remote) {
 }
 
 // missing reclaims a leaf that could not be fetched by CID either, as long as new leaves keep appearing in the
-// crowd: one of its peers has a source that we cannot reach, and may be choked there. It also reclaims the leaf of
-// a slow peer that has resumed sending.
+// crowd: one of its peers has a source that we cannot reach, and may be choked there.
 func (m *Machine) missing(e Missing) {
 	d := m.fetches[e.ID]
 	if d == nil || d.state != dagKnown {
@@ -190,13 +193,10 @@ func (m *Machine) missing(e Missing) {
 		return
 	}
 
-	coming := slices.ContainsFunc(d.links, func(l *link) bool {
-		return l.mine.state == channelOpen && l.has.has(i) && l.r.isSending(m.now)
-	})
 	crowd := slices.ContainsFunc(d.links, func(l *link) bool {
 		return l.theirs.state == channelOpen && !l.r.src.IsStalled() && d.fetch.permits(l.r.id)
 	})
-	if coming || (crowd && m.now.Sub(s.appearedAt) < chokedMax) {
+	if crowd && m.now.Sub(s.appearedAt) < chokedMax {
 		s.handedOver.remove(i)
 		s.active, s.since = true, m.now
 		m.touch(d)

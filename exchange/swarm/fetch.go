@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/partial"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
@@ -30,7 +31,14 @@ type fetch struct {
 	urgent   []wait // awaited by a reader now, sorted by leaf
 	leafSize int    // estimated bytes
 	downlink flow.Downlink
+	eager    bool // see Fetch
 	paused   bool // see pause.go
+
+	seq      uint64                   // names it in Machine.parts
+	unmixed  bool                     // each peer continues only its own bytes
+	disputed map[int]partial.Evidence // corrupt leaves of several senders; the first sets unmixed
+	sender   peer.ID                  // of the latest bytes
+	sentAt   time.Time
 
 	began    time.Time
 	verdict  verdict
@@ -73,6 +81,7 @@ func (m *Machine) fetch(e Fetch) {
 	if d.fetch == nil {
 		d.fetch = &fetch{reads: make(map[uint64]int), may: make(map[uint64]func(peer.ID) bool), leafSize: source.SizeUnknown, began: m.now}
 		d.fetch.outsider = m.o.Outsider
+		d.fetch.seq, d.fetch.disputed = d.seq, make(map[int]partial.Evidence)
 		d.fetch.settle.Fire = func() { m.settle(d) }
 		d.fetch.shortage.rescan.Fire = func() { m.touch(d) }
 		d.fetch.review.Fire = func() { m.touch(d) }
@@ -80,6 +89,7 @@ func (m *Machine) fetch(e Fetch) {
 
 	f := d.fetch
 	f.ids = append(f.ids, e.ID)
+	f.eager = f.eager || e.Eager
 	if e.May != nil {
 		f.may[e.ID] = e.May
 	}
@@ -123,6 +133,11 @@ func (m *Machine) provider(e Provider) {
 }
 
 func (f *fetch) isProvider(id peer.ID) bool { return slices.Contains(f.providers, id) }
+
+// isSender reports whether a swarm peer is more than a guess: it is a provider, or was chosen by a restriction.
+func (f *fetch) isSender(r *remote) bool {
+	return !r.bitswap && (len(f.may) == len(f.ids) || f.isProvider(r.id))
+}
 
 // wantsPartsOnly reports whether every Fetch has the order Parts.
 func (f *fetch) wantsPartsOnly() bool {
@@ -224,6 +239,7 @@ func (m *Machine) leave(id uint64) {
 	m.alarms.Stop(&d.fetch.shortage.rescan)
 	m.alarms.Stop(&d.fetch.review)
 	m.alarms.Stop(&d.fetch.settle)
+	m.parts.Drop(func(k partial.Key) bool { return k.Fetch == d.fetch.seq })
 	d.fetch = nil
 	for _, l := range slices.Clone(d.links) {
 		if l.theirs.state == channelClosed {
@@ -240,6 +256,7 @@ type Info struct {
 	Leaves, Needed int
 	Peers          int // that have some
 	Asks           []Asked
+	Arriving       map[peer.ID]int // bytes of unfinished leaves and nodes, by their last sender
 }
 
 // Asked counts a fetch's open requests to one peer.
@@ -259,7 +276,15 @@ func (m *Machine) Info(id uint64) (x Info, ok bool) {
 	if d.fetch.wantsPartsOnly() {
 		x.Leaves = d.fetch.hurried.count()
 	}
+
+	x.Arriving = make(map[peer.ID]int)
+	for sender, size := range m.parts.Longest(d.fetch.seq) {
+		x.Arriving[sender] += size
+	}
 	for _, l := range d.links {
+		if l.owesNodes() && l.mine.arriving > 0 {
+			x.Arriving[l.r.id] += l.mine.arriving
+		}
 		if len(l.asks) > 0 {
 			x.Asks = append(x.Asks, Asked{l.r.id, len(l.asks), l.r.src.Window.Rate})
 		}
@@ -326,6 +351,7 @@ func (m *Machine) markFetched(d *dag, i int) {
 	}
 	f.need.remove(i)
 	f.left--
+	m.parts.Drop(func(k partial.Key) bool { return k.Fetch == f.seq && k.Leaf == i })
 	for f.done < len(f.need) && f.need[f.done] == 0 {
 		f.done++
 	}

@@ -24,13 +24,18 @@ func (m *Machine) frames(r *remote, e Frames) {
 // frame handles one frame, and returns false if it is invalid. Frames for a closed channel are
 // ignored, since they may have crossed the close.
 func (m *Machine) frame(r *remote, f frame.Frame) bool {
-	// Request, Cancel, Got and Close come from a peer that fetches, on its channel. Have, Miss and End answer us, on
+	// Request, Resume, Cancel, Got and Close come from a peer that fetches, on its channel. Have, Miss and End answer us, on
 	// ours. The others concern the peer as a whole.
 	switch f := f.(type) {
 	case frame.Open:
 		return m.handleOpen(r, f)
 	case frame.Request:
-		return r.onTheirs(f.Channel, func(l *link) bool { return m.handleRequest(l, f.Ranges) })
+		if l := r.byTheirs(f.Channel); l != nil && l.theirs.isPending() {
+			l.theirs.early = f.Ranges
+		}
+		return r.onTheirs(f.Channel, func(l *link) bool { return m.handleRequest(l, f.Ranges, 0) })
+	case frame.Resume:
+		return r.onTheirs(f.Channel, func(l *link) bool { return m.handleRequest(l, []frame.Range{{First: f.Number, Count: 1}}, f.Offset) })
 	case frame.Cancel:
 		return r.onTheirs(f.Channel, func(l *link) bool { m.handleCancel(l, f.Ranges); return true })
 	case frame.Got:
@@ -138,6 +143,7 @@ func (m *Machine) handleEnd(l *link, reason frame.EndReason) {
 func (m *Machine) walked(r *remote, e Walked) {
 	if l := r.byMine(e.Channel); l != nil {
 		l.mine.activeAt, l.mine.walking, l.mine.overdue = m.now, true, false
+		l.mine.arriving = 0
 		m.watch(r)
 	}
 }
@@ -159,6 +165,11 @@ func (m *Machine) indexed(r *remote, e Indexed) {
 	}
 	m.becomeOpen(l)
 	d := l.d
+	for _, o := range d.links {
+		if o != l && o.owesNodes() { // it would push the same leaves
+			m.closeMine(o)
+		}
+	}
 	d.leaves, d.inner, d.nodes = e.Leaves, e.Inner, e.Nodes
 	l.mine.pushed = min(e.Pushed, len(e.Leaves))
 	m.becomeLoading(d, e.Leaves)
@@ -195,7 +206,15 @@ func (m *Machine) send(r *remote, f frame.Frame) {
 func (m *Machine) flush(r *remote) bool {
 	o := &r.outbox
 	for _, l := range r.links {
-		for part := range slices.Chunk(rangesOf(l.asking), frame.RangesMax) {
+		whole := l.asking[:0]
+		for _, i := range l.asking {
+			if offset := m.resumeOffset(l, i); offset > 0 {
+				o.frames = append(o.frames, frame.Resume{Channel: l.mine.number, Number: i, Offset: offset})
+			} else {
+				whole = append(whole, i)
+			}
+		}
+		for part := range slices.Chunk(rangesOf(whole), frame.RangesMax) {
 			o.frames = append(o.frames, frame.Request{Channel: l.mine.number, Ranges: part})
 		}
 		l.asking = l.asking[:0]

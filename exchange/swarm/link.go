@@ -22,6 +22,7 @@ type link struct {
 	mine     outChannel
 	asks     []*ask            // oldest first
 	byLeaf   map[int]*ask      // the same
+	lapsed   map[int]bool      // leaves that it owes without an ask; see silence.go
 	cancels  int               // how many of them are cancelled
 	asking   []int             // leaves for the next Request
 	steals   int               // leaves being cancelled elsewhere in this peer's favour
@@ -50,7 +51,8 @@ type inChannel struct {
 	number uint32
 	state  channelState
 	open   frame.Open
-	cause  cid.Cid // why the DAG's key is masked
+	cause  cid.Cid       // why the DAG's key is masked
+	early  []frame.Range // requested before our answer
 }
 
 // isPending reports whether the channel waits for the DAG to become known.
@@ -58,16 +60,19 @@ func (c *inChannel) isPending() bool { return c.state == channelOpening || c.sta
 
 // outChannel is a channel that we have opened.
 type outChannel struct {
-	number   uint32
-	state    channelState
-	nodes    nodesState
-	peer     peerKnowledge
-	activeAt time.Time // when it was opened, or nodes last arrived
-	walking  bool      // some nodes have arrived
-	overdue  bool      // it is so late that others are asked as well
-	pushed   int       // leaves that follow the nodes unrequested
-	reopenAt time.Time // after a refusal
-	refused  uint32    // the number of the channel, if it was ended as unknown
+	number     uint32
+	state      channelState
+	nodes      nodesState
+	peer       peerKnowledge
+	activeAt   time.Time // when it was opened, or nodes last arrived
+	walking    bool      // some nodes have arrived
+	arriving   int       // bytes of further ones
+	askedEarly bool      // see askEarly
+	outrun     bool      // it was closed for a faster peer
+	overdue    bool      // it is so late that others are asked as well
+	pushed     int       // leaves that follow the nodes unrequested
+	reopenAt   time.Time // after a refusal
+	refused    uint32    // the number of the channel, if it was ended as unknown
 }
 
 func (c *outChannel) becomeClosed() {
@@ -97,7 +102,7 @@ func (m *Machine) link(r *remote, d *dag) *link {
 	if l := r.linkTo(d); l != nil {
 		return l
 	}
-	l := &link{r: r, d: d, byLeaf: make(map[int]*ask), barred: make(map[int]time.Time), denials: make(map[int]int), unstored: make(map[int]bool), queue: r.up.Open(&d.stock)}
+	l := &link{r: r, d: d, byLeaf: make(map[int]*ask), lapsed: make(map[int]bool), barred: make(map[int]time.Time), denials: make(map[int]int), unstored: make(map[int]bool), queue: r.up.Open(&d.stock)}
 	if d.state == dagKnown {
 		l.has = newLeaves(len(d.leaves))
 	}

@@ -14,6 +14,8 @@
 //	   ↑         │ miss, silence, the channel ends; or reassigned to a faster peer
 //	   └─────────┘
 //
+// The next request continues the bytes that have arrived (resume.go). silence.go and crawl.go handle late peers.
+//
 // A DAG is in one of three states:
 //
 //	                         the store has all nodes
@@ -63,6 +65,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/internal/machine"
+	"github.com/p2pnode/p2pnode/exchange/internal/partial"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
@@ -73,6 +76,8 @@ type Options struct {
 	Seed uint64
 	// Uploads schedules the uplink, which both machines share. Default: a scheduler of its own.
 	Uploads *upload.Scheduler
+	// Path estimates the path from a peer. Default: nothing is known of it.
+	Path func(peer.ID) source.Path
 	// Appetite bounds the requests to peers that are not near. Default: no limit.
 	Appetite *flow.Appetite
 	// MayServe reports whether a peer may have a block; if not, the block counts as absent. Default: all may.
@@ -114,6 +119,7 @@ type Machine struct {
 	seq         uint64
 	uploads     *upload.Scheduler
 	prober      prober
+	parts       partial.Set
 	stats       Stats
 }
 
@@ -133,6 +139,7 @@ func New(o Options) *Machine {
 	}
 	m.uploads.Attach(upload.Swarm, &m.alarms, m.rng)
 	m.prober.next.Fire = m.ping
+	m.parts.Awaited = m.awaitsPart
 	return m
 }
 

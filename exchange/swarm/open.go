@@ -129,7 +129,10 @@ func (m *Machine) seekLeaves(d *dag) {
 	if d.fetch == nil || d.state != dagKnown || d.fetch.left == 0 {
 		return
 	}
-	room := linksMax - count(d.links, func(l *link) bool { return l.mine.state != channelClosed || l.mine.reopenAt.After(m.now) })
+	room := linksMax - count(d.links, func(l *link) bool {
+		isMute := l.mine.state == channelOpening && l.r.src.IsStalled()
+		return !isMute && (l.mine.state != channelClosed || l.mine.reopenAt.After(m.now))
+	})
 	if room <= 0 {
 		return
 	}
@@ -191,7 +194,7 @@ func (m *Machine) openMine(l *link, nodes bool) {
 // both would push the same leaves. Nor does any if the first leaf is here, since the next ones probably are too.
 func (m *Machine) credit(l *link) int {
 	switch {
-	case l.d.fetch.wantsPartsOnly(), l.d.load.begun, slices.ContainsFunc(l.d.links, (*link).sendsNodes):
+	case l.d.fetch.wantsPartsOnly() && !l.d.fetch.eager, l.d.load.begun, slices.ContainsFunc(l.d.links, (*link).sendsNodes):
 		return 0
 	case l.r.src.Near:
 		return creditSize

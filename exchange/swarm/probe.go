@@ -31,8 +31,8 @@ const (
 
 // probe is the state of pings to one peer.
 type probe struct {
-	epoch    time.Time // of our clock, as that peer sees it
-	sentAt   time.Time
+	epoch    time.Time     // of our clock, as that peer sees it
+	sentAt   time.Time     // zero if the Ping only tests a silent path
 	awaiting bool          // for ever, if the peer is too old to know Ping
 	least    time.Duration // one-way delay, or noDelay
 }
@@ -98,8 +98,16 @@ func (m *Machine) handlePong(r *remote, f frame.Pong) {
 	if !p.awaiting {
 		return
 	}
+	p.awaiting = false
+	if r.standing == pinged {
+		m.becomeReachable(r)
+	}
+	if p.sentAt.IsZero() {
+		return
+	}
+
 	delay := time.Duration(f.Clock)*time.Millisecond - p.sentAt.Sub(p.epoch)
-	p.awaiting, p.least = false, min(p.least, delay)
+	p.least = min(p.least, delay)
 	if r != last.from && !m.uploads.Measured(min(delay-p.least, last.queue)) {
 		for _, o := range m.order { // a route may have changed, or a clock drifted
 			o.probe.least = noDelay

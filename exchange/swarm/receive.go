@@ -1,27 +1,19 @@
 package swarm
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
-	"github.com/p2pnode/p2pnode/exchange/internal/upload"
-	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
-// begun gives the first leaf of a peer time to show its rate. On a slow link, slow start ends in losses that take
-// seconds to repair.
-func (m *Machine) begun(r *remote, _ Begun) {
-	if r.src.Blocks() == 0 && r.timing.pause == 0 {
-		r.timing.pause = upload.WaitMax
-		m.progress(r)
-	}
-}
-
+// receiving counts the bytes of an unfinished frame.
 func (m *Machine) receiving(r *remote, e Receiving) {
-	r.timing.pause = pauseAt(e.Rate)
+	m.noteHead(r, e)
 	m.progress(r)
+	m.measureCrawl(r, e.Size)
 	if r.asked > 0 {
 		if r.src.Partial == 0 {
 			r.timing.began, r.timing.head = m.now, e.Size
@@ -38,7 +30,7 @@ func (m *Machine) receiving(r *remote, e Receiving) {
 // leaf handles a leaf that a peer has sent. It credits the peer, and delivers the block if a fetch still needs it;
 // otherwise the bytes count as duplicates.
 func (m *Machine) leaf(r *remote, e Leaf) {
-	l, size := r.byMine(e.Channel), e.Block.Size()
+	l, size := r.byMine(e.Channel), e.Block.Size()-e.Offset
 	r.traffic.in += int64(size)
 	if l == nil || e.Number >= len(l.d.leaves) {
 		m.countDuplicate(r, size)
@@ -50,8 +42,10 @@ func (m *Machine) leaf(r *remote, e Leaf) {
 		m.deliver(l, e)
 		return
 	}
+	m.becomeOpen(l) // the answer to an early Request may overtake the Have
 	m.measure(l, e.Number, size)
 	r.up.Earn(m.now, size)
+	delete(l.lapsed, e.Number)
 	m.progress(r)
 	m.addLeaves(l, []frame.Range{{First: e.Number, Count: 1}})
 	m.reclaim(l, e.Number)
@@ -60,9 +54,11 @@ func (m *Machine) leaf(r *remote, e Leaf) {
 		m.countDuplicate(r, size)
 		return
 	}
-	d.fetch.leafSize = source.NextSize(d.fetch.leafSize, size)
+	d.fetch.leafSize = source.NextSize(d.fetch.leafSize, e.Block.Size())
+	r.crawl = crawl{}
 	m.deliver(l, e)
 	m.markFetched(d, e.Number)
+	m.settleDispute(d.fetch, e)
 }
 
 // measure ends the ask for a leaf that has arrived, and updates the peer's rates and times.
@@ -73,9 +69,6 @@ func (m *Machine) measure(l *link, leaf, size int) {
 	}
 	if f := l.d.fetch; f != nil {
 		f.downlink.Came(m.now, max(0, size-src.Partial))
-	}
-	if src.Blocks() == 0 && src.Partial == 0 {
-		t.pause = 0 // the first leaf has come at once
 	}
 	t.left = 0
 	src.Delivered(m.now, size)
@@ -102,16 +95,10 @@ func (m *Machine) countDuplicate(r *remote, size int) {
 
 func (m *Machine) deliver(l *link, e Leaf) {
 	l.unstored[e.Number] = true
+	m.noteSender(l)
 	m.stats.LeavesIn++
 	m.stats.BytesIn += int64(e.Block.Size())
-	m.do(Deliver{IDs: l.d.fetch.ids, Block: e.Block, From: l.r.id})
-}
-
-func (m *Machine) corrupt(r *remote, _ Corrupt) {
-	m.do(Report{Peer: r.id, Fault: fault.ExchangeLeaf})
-	m.do(Ban{Peer: r.id, For: source.BanTime})
-	m.bannedAt = m.now
-	m.peerDown(r.id)
+	m.do(Deliver{IDs: l.d.fetch.ids, Block: e.Block, From: l.r.id, Mixed: e.Mixed})
 }
 
 // barTime is how long a leaf is not requested from a peer that said to get it elsewhere.
@@ -119,6 +106,13 @@ const barTime = 2 * time.Second
 
 // handleMiss ends the asks that a Miss names.
 func (m *Machine) handleMiss(l *link, f frame.Miss) {
+	if f.Reason != frame.MissLate {
+		maps.DeleteFunc(l.lapsed, func(i int, _ bool) bool { return inRanges(f.Ranges, i) })
+	}
+	if f.Reason == frame.MissChoked && l.r.standing != writtenOff { // it was serving others, and has lost nothing
+		l.r.standing = trusted
+	}
+
 	// The asks are walked, not the ranges, which may name a billion leaves.
 	for _, a := range slices.Clone(l.asks) {
 		if inRanges(f.Ranges, a.leaf) {

@@ -15,6 +15,7 @@ import (
 type remote struct {
 	id          peer.ID
 	bitswap     bool    // the driver translates for it; it has no nodes to give
+	resumes     bool    // see PeerUp
 	preferred   bool    // see PeerUp
 	links       []*link // one for each DAG
 	lastChannel uint32
@@ -28,6 +29,10 @@ type remote struct {
 	grant  grant
 	timing timing
 	record record
+	crawl  crawl
+
+	standing standing
+	pingedAt time.Time // when it last left trusted
 
 	// Serving it.
 	up       *upload.Peer
@@ -52,7 +57,6 @@ func (g grant) isChoked() bool { return g.size <= 0 }
 type timing struct {
 	began   time.Time     // when the current leaf began to arrive
 	left    int           // bytes of it that are still to come
-	pause   time.Duration // the silence that is normal at the rate of the latest frame
 	head    int           // bytes that arrived at that moment
 	rate    float64       // bytes/s within the last leaf; 0 if unknown
 	took    time.Duration // of the last leaf, from when it was next in line
@@ -90,6 +94,9 @@ func (m *Machine) peerUp(e PeerUp) {
 	// Start at random, so that frames left over from an earlier connection match no new channel.
 	r.lastChannel = uint32(m.rng.Int64N(frame.ChannelMax))
 	r.src = source.Make(policy(e.Bitswap), m.o.Appetite)
+	if m.o.Path != nil {
+		r.src.Estimate = func() source.Path { return m.o.Path(r.id) }
+	}
 	r.src.Timer.Fire = func() { m.checkDeadlines(r) }
 	r.up, r.writes = m.uploads.Add(requester{m, r}), make(map[uint64]write)
 	r.locate(e)
@@ -102,8 +109,9 @@ func (m *Machine) peerUp(e PeerUp) {
 // locate records how far away the peer is.
 func (r *remote) locate(e PeerUp) {
 	r.src.Near, r.up.Near = e.Near, e.Near
-	r.conns, r.preferred = e.Conns, e.Preferred
+	r.conns, r.preferred, r.resumes = e.Conns, e.Preferred, e.Resumes
 	r.src.Window.RoundTrip(e.RTT)
+	r.up.RTT = r.rtt()
 }
 
 func (m *Machine) peerDown(id peer.ID) {
@@ -129,11 +137,6 @@ func (r *remote) rtt() time.Duration { return r.src.Window.RTT }
 
 // owes reports whether anything is expected of the peer.
 func (r *remote) owes() bool { return r.asked > 0 || slices.ContainsFunc(r.links, (*link).owesAnswer) }
-
-// isSending reports whether the peer's last bytes are recent for its rate.
-func (r *remote) isSending(now time.Time) bool {
-	return !r.src.OnProbation() && now.Sub(r.src.ProgressAt()) < r.timing.pause
-}
 
 // feedsReader reports whether the peer is asked for leaves of a DAG that is being read.
 func (r *remote) feedsReader() bool {

@@ -11,9 +11,10 @@ import (
 
 // write is a Serve or ServeNodes that the driver has not finished.
 type write struct {
-	link   *link
-	reply  *upload.Reply
-	leaves int // 0 if it carries nodes
+	link    *link
+	channel uint32
+	reply   *upload.Reply
+	leaves  int // 0 if it carries nodes
 }
 
 // requester is the upload.Client of a peer.
@@ -48,8 +49,8 @@ func (q requester) Serve() {
 	if reply == nil {
 		return
 	}
-	a := Serve{Peer: r.id, Seq: m.nextSeq(), Channel: l.theirs.number, Numbers: reply.Leaves()}
-	r.writes[a.Seq] = write{link: l, reply: reply, leaves: len(a.Numbers)}
+	a := Serve{Peer: r.id, Seq: m.nextSeq(), Channel: l.theirs.number, Numbers: reply.Leaves(), Offsets: reply.Offsets()}
+	r.writes[a.Seq] = write{link: l, channel: a.Channel, reply: reply, leaves: len(a.Numbers)}
 	for _, i := range a.Numbers {
 		a.Cids = append(a.Cids, l.d.leaves[i])
 	}
@@ -71,12 +72,13 @@ func (m *Machine) serveNodes(l *link) {
 		}
 	}
 	seq := m.nextSeq()
-	r.writes[seq] = write{link: l, reply: m.uploads.BeginNodes(l.queue)}
+	r.writes[seq] = write{link: l, channel: l.theirs.number, reply: m.uploads.BeginNodes(l.queue)}
 	m.do(ServeNodes{Peer: r.id, Seq: seq, Channel: l.theirs.number, Key: d.key, From: l.theirs.open.From, Pushed: pushed})
 }
 
-// handleRequest queues the requested leaves, or answers with a Miss. It returns false if the DAG has no such leaves.
-func (m *Machine) handleRequest(l *link, list []frame.Range) bool {
+// handleRequest queues the requested leaves from an offset on, or answers with a Miss. It returns false if the DAG has
+// no such leaves.
+func (m *Machine) handleRequest(l *link, list []frame.Range, offset int) bool {
 	var gone, choked []int
 	for _, g := range list {
 		if g.First+g.Count > len(l.d.leaves) {
@@ -90,7 +92,7 @@ func (m *Machine) handleRequest(l *link, list []frame.Range) bool {
 			case l.r.up.State() == upload.Choked || l.queue.Len() >= frame.RequestedMax:
 				choked = append(choked, i)
 			default:
-				l.queue.Add(i)
+				l.queue.AddFrom(i, offset)
 				l.r.up.RenewInvites()
 			}
 		}
@@ -146,7 +148,7 @@ func (m *Machine) served(r *remote, e Served) {
 	}
 
 	// Without its nodes the channel is useless, so it ends. Leaves that failed may be requested again.
-	if l.theirs.state != channelOpen {
+	if l.theirs.state != channelOpen || l.theirs.number != w.channel {
 		return
 	}
 	for _, i := range e.Missing {

@@ -85,6 +85,9 @@ type Source struct {
 	Partial int         // bytes received of blocks that are not complete
 	Timer   alarm.Alarm // see Watch
 
+	Path     Path        // as of the last Survey
+	Estimate func() Path // nil if only the machine's own round trips are known
+
 	policy     Policy
 	limit      *flow.Appetite
 	state      State
@@ -92,6 +95,7 @@ type Source struct {
 	backoff    time.Duration // of the last stall; 0 once it has made progress
 	retryAt    time.Time
 	heardAt    time.Time
+	surveyedAt time.Time
 	progressAt time.Time
 	gap        time.Duration // its usual silence
 }
@@ -124,7 +128,7 @@ func (s *Source) ProgressAt() time.Time { return s.progressAt }
 
 // IdleTimeout returns how long the source may be silent while it owes something.
 func (s *Source) IdleTimeout() time.Duration {
-	return max(s.policy.IdleTimeoutMin, time.Duration(s.policy.IdleTrips)*s.Window.RTT, min(4*s.gap, gapTimeoutMax))
+	return max(s.policy.IdleTimeoutMin, s.Path.Delay, time.Duration(s.policy.IdleTrips)*s.Window.RTT, min(4*s.gap, gapTimeoutMax))
 }
 
 // Watch sets the timer: to the end of the backoff, or else, if the source owes anything, to its next

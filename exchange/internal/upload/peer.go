@@ -35,7 +35,8 @@ const (
 
 // Peer is a receiver of uploads.
 type Peer struct {
-	Near bool // exempt from the upload limit
+	Near bool          // exempt from the upload limit
+	RTT  time.Duration // 0 if unknown
 
 	protocol Protocol
 	serve    func() // takes a turn

@@ -9,6 +9,9 @@ import (
 // unsharedTime is how long a leaf that a peer has not passed on counts against it.
 const unsharedTime = 10 * time.Second
 
+// partMin is the fewest bytes that are sent of a larger leaf. Any part costs a read of the whole.
+const partMin = 16 << 10
+
 // Queue holds one peer's unanswered requests for the blocks of one stock.
 type Queue struct {
 	// Shows reports whether a leaf is in stock as far as the peer may know. It is nil if the peer may
@@ -17,16 +20,22 @@ type Queue struct {
 
 	peer   *Peer
 	stock  *Stock
-	leaves []int        // oldest first
-	set    map[int]Leaf // the same, with where their copies are counted
+	leaves []int           // oldest first
+	set    map[int]request // the same
 
 	firstCopies map[int]time.Time // leaves that no other peer has, and when this one was sent them
 	firstOrder  []int             // the same, oldest first; may hold some that have spread since
 }
 
+// request is a queued leaf.
+type request struct {
+	Leaf       // where its copies are counted
+	offset int // bytes that the peer has already
+}
+
 // Open returns an empty queue for the peer's requests from a stock.
 func (p *Peer) Open(stock *Stock) *Queue {
-	q := &Queue{peer: p, stock: stock, set: make(map[int]Leaf), firstCopies: make(map[int]time.Time)}
+	q := &Queue{peer: p, stock: stock, set: make(map[int]request), firstCopies: make(map[int]time.Time)}
 	p.queues = append(p.queues, q)
 	return q
 }
@@ -57,13 +66,21 @@ func (q *Queue) Has(leaf int) bool {
 }
 
 // Add queues a leaf, which must be in stock and not queued yet.
-func (q *Queue) Add(leaf int) { q.AddAs(leaf, Leaf{q.stock, leaf}) }
+func (q *Queue) Add(leaf int) { q.AddFrom(leaf, 0) }
+
+// AddFrom is Add for the bytes from an offset on, which may lie beyond the leaf. The reply may begin earlier.
+func (q *Queue) AddFrom(leaf, offset int) {
+	offset = min(offset, q.stock.Size(leaf)-partMin)
+	q.add(leaf, request{Leaf{q.stock, leaf}, max(0, offset)})
+}
 
 // AddAs is Add for a block that is also a leaf of another stock. Its copies are counted there, so
 // that both protocols agree on what is rare.
-func (q *Queue) AddAs(leaf int, as Leaf) {
+func (q *Queue) AddAs(leaf int, as Leaf) { q.add(leaf, request{Leaf: as}) }
+
+func (q *Queue) add(leaf int, r request) {
 	q.leaves = append(q.leaves, leaf)
-	q.set[leaf] = as
+	q.set[leaf] = r
 	q.peer.queued += int64(q.stock.Size(leaf))
 }
 
@@ -124,12 +141,22 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 	}
 	n, size := q.fit(sizeMax)
 	small := q.isSmall()
+	offsets := make([]int, n)
+	travels := size
+	for k, leaf := range q.leaves[:n] {
+		offsets[k] = q.set[leaf].offset
+		travels -= offsets[k]
+	}
 	r = s.begin(q, q.take(s.now, n), size)
+	r.offsets = offsets
+	if !p.Near {
+		s.o.Pace.Begin(s.now, travels)
+	}
 
 	// The reply counts against the uplink unless it delays no other. One on a lossy path counts only towards the rate.
 	if !small && !s.bypassesUplink(p) {
 		s.uplink.Bulk = p.protocol == Swarm && q.stock.isBulk()
-		r.share = s.uplink.Begin(s.now, size)
+		r.share = s.uplink.Begin(s.now, travels)
 		if s.isLossy(p) {
 			s.uplink.Detach(s.now, r.share)
 		}

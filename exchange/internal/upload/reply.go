@@ -46,7 +46,8 @@ type Reply struct {
 	state      ReplyState
 	writeEnded bool // its memory is free again, which Arrived and Lost do not imply
 	begun      time.Time
-	size       int         // bytes of leaves
+	size       int // bytes of leaves, which are read whole
+	offsets    []int
 	stuck      int         // the same, if it timed out unwritten
 	unacked    []int       // once the write has ended, updated only when the first of them is acknowledged
 	share      *flow.Reply // of the uplink; nil if it bypasses that
@@ -59,6 +60,9 @@ func (r *Reply) State() ReplyState { return r.state }
 // Leaves returns the leaves that are not acknowledged yet.
 func (r *Reply) Leaves() []int { return slices.Clone(r.unacked) }
 
+// Offsets returns the first byte to send of each leaf that the reply began with.
+func (r *Reply) Offsets() []int { return r.offsets }
+
 // BeginNodes returns a reply for the nodes of a DAG, which wait for no turn.
 func (s *Scheduler) BeginNodes(q *Queue) *Reply { return s.begin(q, nil, 0) }
 
@@ -68,9 +72,6 @@ func (s *Scheduler) begin(q *Queue, leaves []int, size int) *Reply {
 		s.finish(p.replies[k])
 	}
 	r := &Reply{queue: q, state: Writing, begun: s.now, size: size, unacked: leaves}
-	if !p.Near {
-		s.o.Pace.Begin(s.now, size)
-	}
 	r.timeout.Fire = func() { s.expire(r) }
 	s.machines[p.protocol].Set(&r.timeout, s.now.Add(s.timeout(p, size)))
 	p.replies = append(p.replies, r)
@@ -82,7 +83,7 @@ func (s *Scheduler) begin(q *Queue, leaves []int, size int) *Reply {
 // timeout returns how long a reply may hold the uplink. Newcomers get less, because many of them may
 // never read their replies.
 func (s *Scheduler) timeout(p *Peer, size int) time.Duration {
-	long := replyTimeMin + time.Duration(size)*time.Second/replyRateMin
+	long := max(replyTimeMin, 2*p.RTT) + time.Duration(size)*time.Second/replyRateMin
 	if p.acked || s.o.Pace.Limited() {
 		return long
 	}
@@ -90,7 +91,7 @@ func (s *Scheduler) timeout(p *Peer, size int) time.Duration {
 		return 2 * newcomerTime // only the write is awaited
 	}
 	rate := cmp.Or(s.uplink.Rate(), newcomerRate/float64(int(1)<<min(s.lostInRow, halvingsMax)))
-	return min(newcomerTime+time.Duration(2*float64(size)/rate*float64(time.Second)), long)
+	return min(max(newcomerTime, min(p.RTT, replyTimeMin))+time.Duration(2*float64(size)/rate*float64(time.Second)), long)
 }
 
 func (s *Scheduler) expire(r *Reply) {

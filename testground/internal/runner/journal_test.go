@@ -47,7 +47,7 @@ func TestEvidence(t *testing.T) {
 			t.Errorf("%+v has no write", e)
 		}
 	}
-	if count["b"] != count["e"] || count["/p2pnode/swarm/1"] == 0 || count["BLOCK"] == 0 {
+	if count["b"] != count["e"] || count["/p2pnode/swarm/2"] == 0 || count["BLOCK"] == 0 {
 		t.Errorf("the trace has %v", count)
 	}
 

@@ -13,7 +13,9 @@ func (s *Stream) frame(n, size int) (used int) {
 		return 0
 	}
 	f, _ := frame.Decode(s.pending[n : n+head]) // any prefix of a leaf decodes as a leaf
-	if _, leaf := f.(frame.Block); !leaf && size <= partMax {
+	_, whole := f.(frame.Block)
+	_, part := f.(frame.Part)
+	if leaf := whole || part; !leaf && size <= partMax {
 		if len(s.pending) < n+size {
 			return 0 // until it is all there
 		}
@@ -43,6 +45,8 @@ func frameType(f frame.Frame) (name string, count int64) {
 		return "OPEN", 1
 	case frame.Request:
 		return "REQUEST", sum(f.Ranges)
+	case frame.Resume:
+		return "RESUME", 1
 	case frame.Cancel:
 		return "CANCEL", sum(f.Ranges)
 	case frame.Got:
@@ -57,6 +61,8 @@ func frameType(f frame.Frame) (name string, count int64) {
 		return "HAVE", sum(f.Ranges)
 	case frame.Block:
 		return "BLOCK", 1
+	case frame.Part:
+		return "PART", 1
 	case frame.Miss:
 		return "MISS", sum(f.Ranges)
 	case frame.Allow:

@@ -1,0 +1,120 @@
+package swarm
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
+)
+
+// This file keeps a silent peer from being asked twice. Its streams are reliable, so after an outage the answers still
+// come. An ask whose time is up therefore lapses: others may be asked for the leaf, but this peer still owes it.
+//
+//	        a stall           its Pong            another stall
+//	Trusted ───────→ Pinged ──────────→ Reachable ─────────────→ WrittenOff
+//	                    └────────── a stall after source.OutageMax ──↑
+//
+// Data returns a peer to Trusted from any state.
+
+// standing says whether a peer's answers are still expected.
+type standing uint8
+
+const (
+	trusted standing = iota
+	pinged
+	reachable
+	writtenOff
+)
+
+// owes reports whether the peer has not answered a request for the leaf.
+func (l *link) owes(i int) bool { return l.askFor(i) != nil || l.lapsed[i] }
+
+// lapse is takeBack for an ask whose answer may still come.
+func (m *Machine) lapse(l *link, a *ask) {
+	if !l.r.bitswap && !slices.Contains(l.asking, a.leaf) {
+		l.lapsed[a.leaf] = true
+	}
+	m.takeBack(l, a)
+}
+
+// revive expects the lapsed leaves again that no other peer has taken over.
+func (m *Machine) revive(r *remote) {
+	for _, l := range r.links {
+		for _, i := range slices.Sorted(maps.Keys(l.lapsed)) {
+			if l.d.fetch.need.has(i) && !l.d.fetch.busy.has(i) {
+				m.ask(l, i)
+			}
+		}
+	}
+}
+
+// lowerStanding takes the next step with a peer that has stalled.
+func (m *Machine) lowerStanding(r *remote) {
+	switch {
+	case r.bitswap:
+	case r.standing == trusted:
+		r.standing, r.pingedAt = pinged, m.now
+		if !r.probe.awaiting {
+			r.probe.awaiting, r.probe.sentAt = true, time.Time{}
+			m.send(r, frame.Ping{})
+		}
+	case m.now.Sub(r.pingedAt) >= source.OutageMax, r.standing == reachable && !r.src.Path.Busy:
+		r.standing = writtenOff
+	}
+}
+
+// becomeReachable ends the backoff of a peer whose path works again.
+func (m *Machine) becomeReachable(r *remote) {
+	r.standing = reachable
+	r.src.BecomeActive(m.now)
+	r.src.Expect(m.now)
+	m.seekAll()
+}
+
+func (m *Machine) noteSender(l *link) { l.d.fetch.sender, l.d.fetch.sentAt = l.r.id, m.now }
+
+// Covers reports whether the machine gets a block of a fetch from a peer, if that peer has it. A request by CID
+// should then go only to others: it would bring a second copy, which cannot be resumed.
+func (m *Machine) Covers(id uint64, p peer.ID, c cid.Cid) bool {
+	d, r := m.fetches[id], m.peers[p]
+	if d == nil {
+		return false
+	}
+	f := d.fetch
+	i, isLeaf := d.number[c]
+	if d.state == dagKnown && (!isLeaf || !f.isDue(i)) {
+		return false
+	}
+
+	switch {
+	case r == nil: // its streams have broken, and it is about to rejoin
+		return p == f.sender && m.now.Sub(f.sentAt) < source.OutageMax
+	case r.bitswap, r.standing == writtenOff:
+		return false
+	case d.state == dagLoading:
+		return true
+	}
+
+	l := r.linkTo(d)
+	switch {
+	case l == nil || l.mine.state == channelClosed:
+		return l != nil && l.mine.outrun && m.now.Before(l.mine.reopenAt)
+	case l.owesAnswer():
+		return true
+	case d.state != dagKnown:
+		return false
+	case l.mine.peer == peerUnheard && m.now.Sub(l.mine.activeAt) < r.src.IdleTimeout(): // its Have follows the nodes
+		return true
+	}
+	return l.owes(i) || (l.has.has(i) && m.unchokes(r))
+}
+
+// isDue reports whether a leaf is needed, and is or may be requested.
+func (f *fetch) isDue(i int) bool {
+	return f.need.has(i) && (f.busy.has(i) || f.hurried.has(i) || len(f.reads) < len(f.ids))
+}
