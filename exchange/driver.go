@@ -56,7 +56,8 @@ type driver struct {
 	webs         map[uint64]*webFetch          // by session
 	remotes      map[peer.ID]*remote           // peers that speak bitswap
 	members      map[peer.ID]*member
-	writes       map[uint64]write  // by Seq
+	writes       map[uint64]write // by Seq
+	walks        map[swarm.Key]brokenWalk
 	resting      map[peer.ID]*rest // former members
 	bitswapPeers map[peer.ID]*bitswapPeer
 	nodeWaits    map[chan<- struct{}]uint64 // the session of each AwaitNodes
@@ -91,6 +92,7 @@ func newDriver(x *Exchange) *driver {
 		remotes:      make(map[peer.ID]*remote),
 		members:      make(map[peer.ID]*member),
 		writes:       make(map[uint64]write),
+		walks:        make(map[swarm.Key]brokenWalk),
 		resting:      make(map[peer.ID]*rest),
 		nodeWaits:    make(map[chan<- struct{}]uint64),
 		inquiries:    make(map[*inquiry]chan<- bool),
@@ -208,6 +210,7 @@ func (d *driver) handle(ctx context.Context, in any) {
 		delete(d.restrictions, in.Session)
 		delete(d.webs, in.Session)
 		d.stepSwarm(ctx, swarm.Leave{ID: in.Session})
+		maps.DeleteFunc(d.walks, func(key swarm.Key, _ brokenWalk) bool { return len(d.swarm.Fetches(key)) == 0 })
 		d.stepSwap(ctx, in)
 	case swap.Held:
 		d.held(ctx, in)

@@ -83,24 +83,53 @@ type channelID struct {
 type reception struct {
 	key swarm.Key
 
-	mu     sync.Mutex // guards the following fields
-	walk   *skeleton.Walk
-	leaves []cid.Cid     // nil while they are not known
-	pushes bool          // the peer may push leaves before their CIDs are known
-	early  []frame.Block // the leaves that it has pushed so far
-	credit int           // bytes that it may still push
+	mu       sync.Mutex // guards the following fields
+	walk     *skeleton.Walk
+	trailing int           // leaves among the items since the last node
+	repeated int           // of those, how many a resumed walk is still to be sent again
+	leaves   []cid.Cid     // nil while they are not known
+	pushes   bool          // the peer may push leaves before their CIDs are known
+	early    []frame.Block // the leaves that it has pushed so far
+	credit   int           // bytes that it may still push
 }
 
-// openChannel prepares for the answers to an Open that is about to be sent.
-func (d *driver) openChannel(p peer.ID, f frame.Open) {
+// brokenWalk is a walk whose channel has ended with its member. Only the same peer continues it, because the leaves in
+// it rest on that peer's word.
+type brokenWalk struct {
+	peer     peer.ID
+	walk     *skeleton.Walk
+	trailing int
+}
+
+// keepWalk takes the unfinished walk out of a reception. It is kept until its fetch ends, or a longer one replaces it.
+func (d *driver) keepWalk(p peer.ID, r *reception) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	old, exists := d.walks[r.key]
+	if r.walk == nil || (exists && old.walk.Nodes() >= r.walk.Nodes()) {
+		return
+	}
+	d.walks[r.key] = brokenWalk{p, r.walk, r.trailing}
+	r.walk = nil
+}
+
+// openChannel prepares for the answers to an Open, and returns it as it is to be sent.
+func (d *driver) openChannel(p peer.ID, f frame.Open) frame.Open {
 	key := swarm.NewKey(f.Root, f.Stops)
 	r := &reception{key: key, leaves: d.swarm.Leaves(key)}
 	if f.Nodes {
 		r.walk, r.pushes, r.credit = skeleton.New(f.Root, f.Stops...), true, f.Credit
 	}
+	if old := d.walks[key]; f.Nodes && old.peer == p && d.x.speaks(p, swarmProtocols) == frame.Protocol2 {
+		delete(d.walks, key)
+		r.walk, r.trailing, r.repeated = old.walk, old.trailing, old.trailing
+		f.From = old.walk.Nodes()
+	}
+
 	d.x.mu.Lock()
 	defer d.x.mu.Unlock()
 	d.x.receptions[channelID{p, f.Channel}] = r
+	return f
 }
 
 func (x *Exchange) closeChannel(id channelID) {
@@ -191,7 +220,10 @@ func (x *Exchange) verify(r *reception, items []frame.Item) (nodes []block.Block
 
 // takeItem advances the walk by one node or by a run of leaves.
 func (x *Exchange) takeItem(r *reception, item frame.Item) (block.Block, error) {
-	for range item.Leaves {
+	known := min(item.Leaves, r.repeated)
+	r.repeated -= known
+	for range item.Leaves - known {
+		r.trailing++
 		if err := r.walk.Leaf(); err != nil {
 			return block.Block{}, err
 		}
@@ -199,6 +231,8 @@ func (x *Exchange) takeItem(r *reception, item frame.Item) (block.Block, error) 
 	if item.Leaves > 0 {
 		return block.Block{}, nil
 	}
+
+	r.trailing, r.repeated = 0, 0
 	c, ok := r.walk.Next()
 	if !ok {
 		return block.Block{}, errBeyond

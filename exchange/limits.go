@@ -40,8 +40,8 @@ const (
 	leafBurst   = 2 * skeleton.LeavesMax
 	openLeaves  = 1000 // the cost of an Open in leaves, as it may walk a DAG in the store
 
-	// nodesSize is about how many bytes of nodes go into a frame.
-	nodesSize = 128 << 10
+	// nodesSize is about how many bytes of nodes go into a frame, which a lost connection takes with it.
+	nodesSize = 32 << 10
 	// controlSize is the size assumed for control frames when their write deadline is computed.
 	controlSize = 64 << 10
 	// rejoinDelay is how long a member is left alone after its control stream broke.

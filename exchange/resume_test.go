@@ -317,3 +317,44 @@ func TestResumeIsServedWithinTheLeaf(t *testing.T) {
 		}
 	})
 }
+
+func TestNodesResumeAfterALostConnection(t *testing.T) {
+	onBadLine(t, 100*time.Millisecond, func(l *badLine) {
+		put := func(n codec.Node) codec.Link {
+			b := must.Get(block.New(n.Encode(), block.Prefix{Codec: cid.DagProtobuf}))
+			must.Do(l.theirs.Put(l.ctx, b))
+			return codec.Link{Cid: b.Cid()}
+		}
+		const depth = 60
+		top := put(codec.Node{Type: codec.TypeDir})
+		for i := range depth {
+			leaf := put(codec.Node{Type: codec.TypeFile, Data: []byte{byte(i)}, HasSize: true, Size: 1})
+			leaf.Name, top.Name = "a", "b"
+			top = put(codec.Node{Type: codec.TypeDir, Data: make([]byte, photoSize/depth), Links: []codec.Link{leaf, top}})
+		}
+
+		l.start(exchange.Options{})
+		sender := l.sender(mbit / 4)
+		l.dial(sender)
+		l.every(7*time.Second, func() {
+			l.receiver.Network().ClosePeer(sender.ID())
+			l.dial(sender)
+		})
+		l.get(top.Cid, 30*time.Second, 1.2)
+	})
+}
+
+// Releases up to 0.5.0 send no item for a root that is a leaf.
+func TestLeafRootOfAnEarlierRelease(t *testing.T) {
+	onBadLine(t, 20*time.Millisecond, func(l *badLine) {
+		l.start(exchange.Options{})
+		root, p := l.photo("one dag-pb block"), play(l.world, l.receiver)
+		got := fetching(l.ctx, l.x, root, root)
+
+		channel, data := hear[frame.Open](p).Channel, must.Get(l.theirs.Get(l.ctx, root)).RawData()
+		p.say(p.data, frame.Index{Channel: channel, Leaves: 1, Pushed: 1}, frame.Block{Channel: channel, Data: data})
+		if o := <-got; o.err != nil || len(l.judge.told) > 0 {
+			t.Errorf("%v, and %d faults", o.err, len(l.judge.told))
+		}
+	})
+}

@@ -71,8 +71,9 @@ func (d *driver) dropMember(ctx context.Context, p peer.ID) {
 			m.inControl.Reset()
 		}
 	})
-	for id := range d.x.receptions {
+	for id, r := range d.x.receptions {
 		if id.peer == p {
+			d.keepWalk(p, r)
 			d.x.closeChannel(id)
 		}
 	}
@@ -170,10 +171,10 @@ func (d *driver) sendFrames(ctx context.Context, a swarm.Send) {
 	if m == nil {
 		return
 	}
-	for _, f := range a.Frames {
+	for i, f := range a.Frames {
 		switch f := f.(type) {
 		case frame.Open:
-			d.openChannel(m.id, f)
+			a.Frames[i] = d.openChannel(m.id, f)
 		case frame.Close:
 			d.x.closeChannel(channelID{m.id, f.Channel})
 		case frame.Have:

@@ -144,6 +144,7 @@ func (m *Machine) walked(r *remote, e Walked) {
 	if l := r.byMine(e.Channel); l != nil {
 		l.mine.activeAt, l.mine.walking, l.mine.overdue = m.now, true, false
 		l.mine.arriving = 0
+		m.noteSender(l)
 		m.watch(r)
 	}
 }
