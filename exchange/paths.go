@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
@@ -37,13 +38,18 @@ const drainTime = 8 * time.Second
 var errOvertaken = errors.New("another connection is faster")
 
 // writeData lends f a stream for size bytes of leaves to a member, on the connection that Options.Paths chooses.
-// If that is overtaken, f runs once more.
+// If that is overtaken, f runs once more. But a slow write fails instead, if the member can ask for just the rest: that
+// costs a round trip, and saves more.
 func (x *Exchange) writeData(ctx context.Context, m *member, size int, f func(*outStream) error) error {
+	began := time.Now()
 	err := x.writeOnRoute(ctx, m, size, f)
-	if errors.Is(err, errOvertaken) {
-		return x.writeOnRoute(ctx, m, 0, f)
+	if !errors.Is(err, errOvertaken) {
+		return err
 	}
-	return err
+	if time.Since(began) >= slowTime && x.speaks(m.id, swarmProtocols) == frame.Protocol2 {
+		return err
+	}
+	return x.writeOnRoute(ctx, m, 0, f)
 }
 
 // writeOnRoute is one attempt of writeData. With a size of 0 it is never overtaken.

@@ -72,6 +72,16 @@ func TestAnOvertakenWriteArrivesOnceAndIsNoFault(t *testing.T) {
 	})
 }
 
+func TestASlowOvertakenWriteContinues(t *testing.T) {
+	onBadLine(t, 100*time.Millisecond, func(l *badLine) {
+		root, sender := l.photo("one raw block"), l.host(mbit/4, mbit)
+		l.run(sender, exchange.Options{Store: l.theirs, Links: linksOf, Paths: new(restless)})
+		l.start(exchange.Options{})
+		l.dial(sender)
+		l.get(root, 23*time.Second, 1.05)
+	})
+}
+
 // wandering is a Paths that seems to choose a new connection for each write.
 type wandering struct{ restless }
 
