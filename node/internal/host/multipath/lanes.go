@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/connstats"
 	"github.com/p2pnode/p2pnode/internal/net/connstream"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
 // protocolID carries a request for lanes, of two bytes: their kind and their number. It has no answer.
@@ -32,9 +33,10 @@ const (
 	quicLanesMax = 20
 	// dialRateMax is how many lanes a second all peers together can have this host dial, after a burst.
 	dialRateMax = 1
-	// dialTime bounds a dial, and a request.
-	dialTime = 6 * time.Second
-	// A connection is idle if it moves less than idleSize bytes, which covers its keepalives, in idleTime.
+	// A request may take dialTime and the time of its path, and a dial twice as long.
+	dialTime = 3 * time.Second
+	// A connection is idle if it moves less than idleSize bytes, which covers its keepalives, in idleTime, or on a
+	// long path in the time of a slow start.
 	idleTime = 10 * time.Second
 	idleSize = 16 << 10
 )
@@ -72,9 +74,9 @@ type request struct {
 	count int
 }
 
-func readRequest(s network.Stream, requests chan<- request) {
+func (l *lanes) readRequest(s network.Stream, requests chan<- request) {
 	defer s.Close()
-	_ = s.SetReadDeadline(time.Now().Add(dialTime)) // it fails only on a stream that has ended
+	_ = s.SetReadDeadline(time.Now().Add(l.timeout(s.Conn()))) // it fails only on a stream that has ended
 	var message [2]byte
 	if _, err := io.ReadFull(s, message[:]); err != nil {
 		return
@@ -92,6 +94,10 @@ type lanes struct {
 	tasks sync.WaitGroup
 }
 
+func (l *lanes) timeout(main network.Conn) time.Duration {
+	return netpath.OfConn(l.host, main).Timeout(dialTime)
+}
+
 // offered reports whether the peer of a connection accepts lanes.
 func (l *lanes) offered(main network.Conn) bool {
 	id, _ := l.host.Peerstore().FirstSupportedProtocol(main.RemotePeer(), protocolID) // "" on an error
@@ -105,14 +111,14 @@ func (l *lanes) ask(ctx context.Context, r request) {
 		return
 	}
 	l.tasks.Go(func() {
-		if err := sendRequest(ctx, r); err != nil {
+		if err := l.sendRequest(ctx, r); err != nil {
 			l.log.Debug("ask for lanes", "peer", r.main.RemotePeer(), "err", err)
 		}
 	})
 }
 
-func sendRequest(ctx context.Context, r request) error {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+func (l *lanes) sendRequest(ctx context.Context, r request) error {
+	ctx, cancel := context.WithTimeout(ctx, l.timeout(r.main))
 	defer cancel()
 	s, err := connstream.Open(ctx, r.main, protocolID)
 	if err != nil {
@@ -169,7 +175,7 @@ func (l *lanes) address(r request) ma.Multiaddr {
 
 // dial opens a lane, and hands it to the host.
 func (l *lanes) dial(ctx context.Context, main network.Conn, addr ma.Multiaddr) (*dialledLane, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	ctx, cancel := context.WithTimeout(ctx, 2*l.timeout(main))
 	defer cancel()
 	t := l.host.Network().(*swarm.Swarm).TransportForDialing(addr)
 	if t == nil {
@@ -197,7 +203,7 @@ func (l *lanes) dial(ctx context.Context, main network.Conn, addr ma.Multiaddr) 
 func (l *lanes) closeWhenIdle(ctx context.Context, lane *dialledLane) {
 	isOther := func(s network.Stream) bool { return !slices.Contains(l.bulk, s.Protocol()) }
 	var before int64
-	for backoff.Sleep(ctx, idleTime) {
+	for backoff.Sleep(ctx, max(idleTime, slowStartTrips*netpath.Of(l.host, lane.RemotePeer()).MinRTT)) {
 		conns := l.host.Network().ConnsToPeer(lane.RemotePeer())
 		i := slices.IndexFunc(conns, func(c network.Conn) bool { return dialledLaneOf(c) == lane })
 		if i <= 0 { // the oldest connection is the main one

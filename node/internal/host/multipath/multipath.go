@@ -7,6 +7,8 @@
 // blocks go over TCP with BBR, or else over up to connsMax connections. That remedy stays only while it raises the
 // rate without raising the loss, which it does not behind a policer or a shallow queue.
 //
+// Blocks also move to a TCP lane, without BBR, if QUIC leaves a long line idle (lag.go).
+//
 // Read trial.go and plan.go first, which decide; path.go measures and acts.
 // lanes.go opens and closes lanes, and transports.go hands them to the host.
 //
@@ -112,7 +114,7 @@ func (s *Service) Run(ctx context.Context, h host.Host) {
 	defer l.tasks.Wait()
 	requests := make(chan request, pathsMax)
 	if s.takesLanes() {
-		h.SetStreamHandler(protocolID, func(stream network.Stream) { readRequest(stream, requests) })
+		h.SetStreamHandler(protocolID, func(stream network.Stream) { l.readRequest(stream, requests) })
 		defer h.RemoveStreamHandler(protocolID)
 	}
 	for {

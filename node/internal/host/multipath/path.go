@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/connstats"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
 const (
@@ -120,11 +121,12 @@ func (p *path) run(ctx context.Context, l *lanes) {
 		p.step(ctx, l, now)
 		depth, setDepth := p.plan.depth, p.setDepth
 		quiet := now.Sub(p.activeAt)
+		quietMax := netpath.Estimate{RTT: p.rtt()}.Timeout(quietTime)
 		pause := max(rttMin, p.rtt()/samplesPerTrip, quiet/samplesPerTrip)
 		p.mu.Unlock()
 
 		setDepth(depth)
-		if quiet > quietTime || !backoff.Sleep(ctx, pause) {
+		if quiet > quietMax || !backoff.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -160,6 +162,10 @@ func (p *path) step(ctx context.Context, l *lanes, now time.Time) {
 	if t := p.trial; t.stage != before {
 		l.log.Debug("path changed", "peer", p.main.RemotePeer(), "stage", t.stage.String(), "verdict", t.verdict, "rtt", p.rtt(),
 			"plain_rate", int(t.plain.rate()), "plain_loss", t.plain.loss(), "remedy_rate", int(t.remedy.rate()), "remedy_loss", t.remedy.loss())
+	}
+
+	if main := p.flows[0]; main.kind == overQUIC {
+		main.lag.observe(now, main.stats, p.rtt())
 	}
 
 	hadRemedy := p.plan.remedy
@@ -275,7 +281,8 @@ func (p *path) setCongestionControl(f *flow) {
 // Further connections are the second choice.
 func (p *path) askForLanes(ctx context.Context, l *lanes, now time.Time) {
 	hasTCP := slices.ContainsFunc(p.flows, func(f *flow) bool { return f.kind == overTCP })
-	if !hasTCP && (p.tcp.slots == 0 || p.plan.remedy) && l.bbrAllowed() {
+	forBBR := (p.tcp.slots == 0 || p.plan.remedy) && l.bbrAllowed()
+	if !hasTCP && (forBBR || p.flows[0].lag.found) {
 		p.ask(ctx, l, now, &p.tcp, 1)
 	}
 	awaitsTCP := !hasTCP && now.Sub(p.tcp.at) < tcpTrips*p.rtt()

@@ -36,6 +36,7 @@ type flow struct {
 	onlyBBR bool // it is also the default
 	stats   connstats.Stats
 	writes  int // under way
+	lag     lag // only of a main connection over QUIC
 
 	rate   float64 // bytes/s while it was last busy
 	rateAt time.Time
@@ -107,7 +108,10 @@ func makePlan(now time.Time, s stage, flows []*flow) plan {
 	main := flows[0]
 	usable := slices.DeleteFunc(slices.Clone(flows), func(f *flow) bool { return !f.keepsUp(now, main) })
 	p := plan{remedy: s == trying, conns: 1}
+	plainTCP := slices.IndexFunc(usable, func(f *flow) bool { return f.kind == overTCP && !f.onlyBBR })
 	switch i := slices.IndexFunc(usable, func(f *flow) bool { return f.hasBBR }); {
+	case main.lag.found && !p.remedy && plainTCP >= 0:
+		p.use = []*flow{usable[plainTCP]}
 	case s == waiting:
 		p.use = []*flow{main}
 	case i >= 0 && (p.remedy || !usable[i].onlyBBR):
