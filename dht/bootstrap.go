@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -85,7 +86,11 @@ func (d *DHT) awaitJoin(ctx context.Context, c *core) {
 	if c.RoutingTable().Size() == 0 { // otherwise the lookup can dial the table's peers
 		wait = max(wait, time.Until(time.Unix(0, end)))
 	}
-	ctx, cancel := context.WithTimeout(ctx, wait)
+	began := time.Now()
+	answering := func(p peer.AddrInfo) bool { return redial.Promising(d.host, p.ID) }
+	ctx, cancel := redial.Overtime(ctx, wait, func() bool {
+		return slices.ContainsFunc(d.bootstrap, answering) || time.Since(began) < netpath.Stretch(d.host, wait)
+	})
 	defer cancel()
 	dialled := time.Now()
 	// After a timeout the lookup itself reports ErrNoPeers.
@@ -163,7 +168,7 @@ func (d *DHT) readmit(ctx context.Context, c *core) {
 			servers = append(servers, peer.AddrInfo{ID: p})
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, rejoinTimeMax) // dials of other peers wait
+	ctx, cancel := d.pacer.withTimeout(ctx, rejoinTimeMax) // dials of other peers wait
 	defer cancel()
 	d.askAll(ctx, c, servers, d.host.ID())
 }
@@ -200,9 +205,9 @@ func (d *DHT) dial(ctx context.Context, peers []peer.AddrInfo, enough int) int {
 			// The caller has its own backoff. libp2p's on top of it would keep the node disconnected for minutes
 			// after an outage.
 			redial.ClearBackoff(d.host, p.ID)
-			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+			ctx, cancel := redial.Within(ctx, d.host, p.ID, dialTimeout)
 			defer cancel()
-			if err := d.host.Connect(ctx, p); err != nil {
+			if err := netpath.Err(ctx, d.host.Connect(ctx, p)); err != nil {
 				d.log.Debug("join network", "peer", p.ID, "error", err)
 				d.joinErr.Store(&err)
 				return nil

@@ -16,6 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
 const (
@@ -75,12 +76,17 @@ func (h *pacer) paces(ctx context.Context) bool {
 	return ctx.Value(unhurriedKey{}) != nil && h.behindRouter()
 }
 
-// within is context.WithTimeout, except that paced work gets pacedTimeMax.
+// within is context.WithTimeout, except that a slow line gets more, and paced work pacedTimeMax.
 func (h *pacer) within(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	if h.paces(ctx) {
-		limit = pacedTimeMax
+		return context.WithTimeout(ctx, pacedTimeMax)
 	}
-	return context.WithTimeout(ctx, limit)
+	return h.withTimeout(ctx, limit)
+}
+
+// withTimeout is context.WithTimeout, stretched to this node's line.
+func (h *pacer) withTimeout(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, netpath.Stretch(h, limit))
 }
 
 // Connect implements host.Host.
@@ -88,7 +94,7 @@ func (h *pacer) Connect(ctx context.Context, p peer.AddrInfo) error {
 	if err := h.dialInTurn(ctx, p); err != nil {
 		return err
 	}
-	return h.Host.Connect(ctx, p)
+	return h.Host.Connect(network.WithDialPeerTimeout(ctx, netpath.Stretch(h, dialTimeout)), p)
 }
 
 // dialInTurn connects to a peer if the dial must be paced, and otherwise leaves the dial to the caller.
@@ -120,7 +126,7 @@ func (h *pacer) dialInTurn(ctx context.Context, p peer.AddrInfo) error {
 
 	// A failed or slow dial has probably tried every address. Each takes an entry in the router's table, so the gap
 	// grows with their number.
-	dial, cancel := context.WithTimeout(ctx, dialTimeout)
+	dial, cancel := h.withTimeout(ctx, dialTimeout)
 	defer cancel()
 	began, gap := time.Now(), dialGap
 	err := h.Host.Connect(dial, p)

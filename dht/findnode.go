@@ -6,7 +6,6 @@ import (
 	"time"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -29,7 +28,7 @@ func (d *DHT) askNearest(ctx context.Context, c *core, p peer.AddrInfo, key peer
 // has a free slot, and one that fails is removed, unless it may only have refused a record.
 func (d *DHT) ask(ctx context.Context, c *core, p peer.AddrInfo, request *pb.Message, records ...*pb.Message) (answer *pb.Message, err error) {
 	if !connected(c, p.ID) {
-		err = d.pacer.Connect(network.WithDialPeerTimeout(ctx, dialTimeout), p)
+		err = d.pacer.Connect(ctx, p)
 	}
 	if err == nil {
 		answer, err = c.MessageSender().(*messageSender).send(ctx, p.ID, request, records)

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
@@ -54,7 +53,7 @@ func (d *DHT) findPeer(ctx context.Context, c *core, id peer.ID) []ma.Multiaddr 
 		}
 		named = append(named, addrs...)
 		dials.Go(func() {
-			if d.pacer.Connect(network.WithDialPeerTimeout(ctx, dialTimeout), peer.AddrInfo{ID: id, Addrs: addrs}) == nil {
+			if d.pacer.Connect(ctx, peer.AddrInfo{ID: id, Addrs: addrs}) == nil {
 				reached()
 			}
 		})

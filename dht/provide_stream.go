@@ -7,6 +7,8 @@ import (
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
 // ADD_PROVIDER has no answer, and writes to a dead or partitioned peer succeed until the connection times out. But
@@ -22,7 +24,8 @@ func (d *DHT) deliver(ctx context.Context, p peer.ID, records []*pb.Message) (co
 	if d.pacer.dialInTurn(ctx, peer.AddrInfo{ID: p}) != nil {
 		return 0
 	}
-	opening, cancel := context.WithTimeout(ctx, answerTime)
+	timeout := netpath.Stretch(d.host, answerTime)
+	opening, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s, err := d.host.NewStream(opening, p, d.network.protocol())
 	if err != nil {
@@ -30,7 +33,7 @@ func (d *DHT) deliver(ctx context.Context, p peer.ID, records []*pb.Message) (co
 	}
 	defer s.Close()
 	for chunk := range slices.Chunk(records, unconfirmedMax) {
-		sending, cancel := context.WithTimeout(ctx, answerTime)
+		sending, cancel := context.WithTimeout(ctx, timeout)
 		err := useOrReset(sending, s, func() error { return writeConfirmed(s, chunk) })
 		cancel()
 		if err != nil {

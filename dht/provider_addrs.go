@@ -91,7 +91,7 @@ func (f *providerFeed) search(ctx context.Context, id peer.ID, nth int) {
 		return
 	}
 
-	searching, cancel := context.WithTimeout(ctx, searchTime)
+	searching, cancel := f.dht.pacer.withTimeout(ctx, searchTime)
 	defer cancel()
 	w := f.dht.newAddrSearch(f.core, id, func(addrs []ma.Multiaddr) {
 		p := peer.AddrInfo{ID: id, Addrs: addrs}

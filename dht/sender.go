@@ -146,7 +146,7 @@ func (a *messageSender) use(ctx context.Context, p peer.ID, f func(network.Strea
 	}
 
 	// The timeout begins only now, so that waiting for a dial or a turn does not count against the peer.
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := a.host.withTimeout(ctx, answerTime)
 	defer cancel()
 	if s := a.take(to); s != nil && a.try(ctx, to, s, f) == nil {
 		return nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
 	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
 const (
@@ -360,8 +361,9 @@ func (w *walk) take(r reply) {
 }
 
 func (w *walk) noteStalls() {
+	limit := netpath.Stretch(w.dht.pacer, stallTime)
 	for _, p := range w.near {
-		if p.step == stepAsked && time.Since(p.asked) >= stallTime {
+		if p.step == stepAsked && time.Since(p.asked) >= limit {
 			p.miss(stepStalled)
 		}
 	}
@@ -378,7 +380,7 @@ func (p *candidate) miss(next step) {
 // awaits reports whether a peer's answer is worth waiting for. On a slow link all requests stall.
 func (w *walk) awaits(p *candidate) bool {
 	if p.step == stepStalled {
-		return time.Since(p.asked) < stallTimeMax || w.count(stepAnswered) < w.width
+		return w.count(stepAnswered) < w.width || time.Since(p.asked) < netpath.Stretch(w.dht.pacer, stallTimeMax)
 	}
 	return p.step == stepAsked
 }

@@ -224,6 +224,7 @@ func (n *Node) runNetwork(o Options) {
 	}
 	n.runRoutes(o)
 	n.background("paths", func(ctx context.Context) error { n.paths.Run(ctx); return nil })
+	n.background("identify", func(ctx context.Context) error { return p2phost.Reidentify(ctx, n.host) })
 	n.background("redial", func(ctx context.Context) error { redial.Watch(ctx, n.host); return nil })
 	n.background("promises", func(ctx context.Context) error { n.reconcileProvided(ctx); return nil })
 	n.background("events", n.logEvents)

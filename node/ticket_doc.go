@@ -136,7 +136,7 @@ func (n *Node) checkDocNetwork(ctx context.Context, t replica.Ticket) error {
 	if err == nil || t.Internet || t.Private != n.private {
 		return err
 	}
-	dialing, cancel := context.WithTimeout(ctx, foreignDialTime)
+	dialing, cancel := redial.Within(ctx, n.host, t.Peer.ID, foreignDialTime)
 	defer cancel()
 	if redial.Connect(dialing, n.host, t.Peer) == nil || (t.Secret == nil && len(t.Others) > 0) { // any of those will do
 		return nil

@@ -232,6 +232,25 @@ func timedOut(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errno.Is(err, errno.TimedOut)
 }
 
+// Denied reports whether the network has answered a dial, to say that the machine or its port is not there.
+func Denied(err error) bool {
+	return errno.Is(err, errno.ConnRefused) || errno.Is(err, errno.HostUnreachable)
+}
+
+// unanswered reports whether a dial has timed out, and no address but a loopback one was Denied.
+func unanswered(err error) bool {
+	silent := timedOut(err)
+	for _, d := range dials(err) {
+		for _, t := range d.DialErrors {
+			if Denied(t.Cause) && !manet.IsIPLoopback(t.Address) {
+				return false
+			}
+			silent = silent || timedOut(t.Cause)
+		}
+	}
+	return silent
+}
+
 // From refines a cause by own, the addresses of this node's machine.
 func (c Cause) From(own []ma.Multiaddr) Cause {
 	if c == Router && !slices.ContainsFunc(own, manet.IsPublicAddr) {

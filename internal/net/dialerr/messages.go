@@ -22,7 +22,7 @@ func (c Cause) Words() string {
 	case Key:
 		return "fails the security handshake: it probably has a different pre-shared key"
 	case Stalled:
-		return "accepts connections, but the handshake times out: it is overloaded or suspended"
+		return "accepts connections, but the handshake times out: the line is congested, or it is overloaded or suspended"
 	case StalledOrKey:
 		return Stalled.Words() + ", or in a private network has a different pre-shared key"
 	case Dropped:
@@ -53,6 +53,15 @@ func (c Cause) Words() string {
 		return "has a certificate that is not valid yet: this machine's clock is behind"
 	}
 	return "is unreachable"
+}
+
+// Describe is Words for the cause of a dial's error. It tells mere silence from the network's word that the peer is gone.
+func (c Cause) Describe(err error) string {
+	seemsOffline := c == Silent || c == Router || c == Routers
+	if seemsOffline && unanswered(err) {
+		return c.Words() + " (nothing has answered, so the line may also be down or congested)"
+	}
+	return c.Words()
 }
 
 const viaRelay = "--via RELAY, where RELAY is the address of a public machine that runs p2pnode daemon --relay"
@@ -131,6 +140,6 @@ type explained struct {
 	err     error
 }
 
-func (e *explained) Error() string  { return e.subject + " " + e.cause.Words() }
+func (e *explained) Error() string  { return e.subject + " " + e.cause.Describe(e.err) }
 func (e *explained) Remedy() string { return e.cause.Remedy() }
 func (e *explained) Unwrap() error  { return e.err }

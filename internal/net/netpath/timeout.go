@@ -16,6 +16,11 @@ const (
 	answerTrips = 4
 	// busyTimeMax is how long an answer may wait behind other data. At 64 kbit/s that is about 1 MiB.
 	busyTimeMax = 2 * time.Minute
+	// usualRTT is the longest round trip for which the times of lookups are chosen, and stretchMax how much they can grow.
+	usualRTT   = 500 * time.Millisecond
+	stretchMax = 6
+	// nearPeersMax is how many peers a home has. With more, the network itself is on the LAN.
+	nearPeersMax = 4
 )
 
 // Timeout returns how long the path may be silent, if the peer itself may take base to answer.
@@ -33,6 +38,25 @@ func WithTimeout(ctx context.Context, h host.Host, p peer.ID, base time.Duration
 		}
 		return now.Timeout(base) - time.Since(since)
 	})
+}
+
+// Stretch adapts a time that is spent on many peers, as by a lookup, to this host's own line. It returns d unless even
+// the quickest peer beyond the LAN is further away than usualRTT, so a few slow peers cannot stretch it.
+func Stretch(h host.Host, d time.Duration) time.Duration {
+	var least time.Duration
+	near := 0
+	for _, c := range h.Network().Conns() {
+		switch rtt := OfConn(h, c).RTT; {
+		case rtt > usualRTT:
+			least = leastKnown(least, rtt)
+		case rtt >= nearRTT, near == nearPeersMax:
+			return d
+		default:
+			near++
+		}
+	}
+	factor := min(max(1, least.Seconds()/usualRTT.Seconds()), stretchMax)
+	return time.Duration(factor * float64(d))
 }
 
 // WithExtension returns a context that times out after first, unless more then grants further time, and so on up to

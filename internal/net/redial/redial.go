@@ -1,5 +1,6 @@
 // Package redial reconnects to lost peers: it detects half-open connections by probing, closes them, and dials past
-// libp2p's backoff. It transfers no content and starts no lookup; its callers choose the peers.
+// libp2p's backoff. It also decides how long a dial may take (limits.go).
+// It transfers no content and starts no lookup; its callers choose the peers.
 //
 // Invariant: a connection is closed as dead only if nothing has arrived on it since an unanswered probe began.
 package redial
@@ -19,14 +20,13 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
 const (
 	// Pause lies between two dials of a lost peer.
 	Pause = time.Second
-	// DialTimeMax bounds a dial on the slowest line. A node's host gives up a silent address much sooner.
-	DialTimeMax = time.Minute
-	// dialTime bounds a dial. Handshakes repeat their first packet ever more rarely, so a new dial notices sooner
+	// dialTime bounds a silent dial. Handshakes repeat their first packet ever more rarely, so a new dial notices sooner
 	// than an old one that the path is back.
 	dialTime = 5 * time.Second
 	// punchTime is how long a limited connection is left for hole punching. Only a new one starts another punch.
@@ -47,21 +47,34 @@ func Dial(ctx context.Context, h host.Host, p peer.AddrInfo) error {
 		return nil
 	}
 	DropUnpunched(h, p.ID)
-	dial, cancel := context.WithTimeout(ctx, dialTime)
+	dial, cancel := Within(ctx, h, p.ID, dialTime)
 	defer cancel()
 	if err := Now(network.WithAllowLimitedConn(dial, "redial"), h, p); err != nil || Connected(h, p.ID) {
-		return err
+		return netpath.Err(dial, err)
 	}
 	return dialerr.ErrNoHole
+}
+
+// DialOver is Dial for a lost peer whose path is known. It awaits the peer if an answer might take longer than a Dial.
+func DialOver(ctx context.Context, h host.Host, p peer.AddrInfo, path netpath.Estimate) error {
+	if path.RTT > dialTime/2 {
+		defer Await(h, p)()
+	}
+	return Dial(ctx, h, p)
 }
 
 // DropUnpunched closes the limited connections to a peer whose hole punch has failed, so that the next dial starts another.
 func DropUnpunched(h host.Host, p peer.ID) {
 	for _, c := range h.Network().ConnsToPeer(p) {
-		if c.Stat().Limited && time.Since(c.Stat().Opened) > punchTime {
+		if c.Stat().Limited && time.Since(c.Stat().Opened) > punchLimit(h, p) {
 			_ = c.Close() // it is of no use either way
 		}
 	}
+}
+
+// punchLimit returns punchTime, or more on a long path.
+func punchLimit(h host.Host, p peer.ID) time.Duration {
+	return max(punchTime, handshakeTrips*netpath.Of(h, p).RTT)
 }
 
 func relaysOf(addrs []ma.Multiaddr) (relays []peer.ID) {

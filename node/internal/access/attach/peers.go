@@ -61,8 +61,8 @@ func (s *Set) Serve(h host.Host, x *exchange.Exchange) (stop func()) {
 	s.host, s.exchange = h, x
 	gone := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { s.revokeIfGone(c.RemotePeer()) }}
 	h.Network().Notify(gone)
-	h.SetStreamHandler(protocolID, s.requests.Handler(s.respond))
-	h.SetStreamHandler(copyProtocolID, s.requests.Handler(s.respond))
+	h.SetStreamHandler(protocolID, s.requests.Handler(h, s.respond))
+	h.SetStreamHandler(copyProtocolID, s.requests.Handler(h, s.respond))
 	return func() {
 		h.RemoveStreamHandler(protocolID)
 		h.RemoveStreamHandler(copyProtocolID)

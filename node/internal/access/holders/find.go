@@ -13,6 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 )
 
@@ -169,7 +171,7 @@ func (h *Holders) greet(ctx context.Context, p peer.AddrInfo, t *heldTicket) {
 	if p.ID == h.net.Host.ID() {
 		return
 	}
-	dial, cancel := context.WithTimeout(ctx, dialTime)
+	dial, cancel := redial.Within(ctx, h.net.Host, p.ID, dialTime)
 	defer cancel()
 	err := h.net.Host.Connect(dial, p)
 	if err == nil && t.Proof && t.ended() == nil {
@@ -198,7 +200,7 @@ func (h *Holders) findIssuer(ctx context.Context, t *heldTicket) {
 	if t.Internet && h.net.Internet != nil {
 		findPeer = h.net.Internet.FindPeer
 	}
-	lookup, cancel := context.WithTimeout(ctx, searchTime)
+	lookup, cancel := context.WithTimeout(ctx, netpath.Stretch(h.net.Host, searchTime))
 	defer cancel()
 	if p, err := findPeer(lookup, t.Peer.ID); err == nil && h.connected(p.ID) {
 		h.greet(ctx, p, t)

@@ -54,7 +54,7 @@ func TestHeadsNeedAProofAndASignature(t *testing.T) {
 		{"of another key", frame(after(second, other.Peerstore().PrivKey(other.ID()))), second},
 		{"too long", []byte{1, 0xff, 0xff}, second},
 	} {
-		other.SetStreamHandler(headProtocolID, h.heads.Handler(func(context.Context, network.Stream, []byte) []byte {
+		other.SetStreamHandler(headProtocolID, h.heads.Handler(other, func(context.Context, network.Stream, []byte) []byte {
 			return slices.Concat(step.answer, make([]byte, headAnswerSize-len(step.answer)))
 		}))
 		if err := h.askHead(t.Context(), other.ID(), live.scope, 0); h.validTicket(live.scope).head.Sequence != step.want.Sequence {

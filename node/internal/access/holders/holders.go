@@ -124,10 +124,10 @@ func (h *Holders) Attach(net Network) (detach func()) {
 	h.net = net
 	gone := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { h.revokeIfGone(c.RemotePeer()) }}
 	net.Host.Network().Notify(gone)
-	net.Host.SetStreamHandler(protocolID, h.proofs.Handler(h.respond))
-	net.Host.SetStreamHandler(headProtocolID, h.heads.Handler(h.respondHead))
-	net.Host.SetStreamHandler(receiptProtocolID, h.receipts.Handler(h.respondReceipt))
-	net.Host.SetStreamHandler(vouchProtocolID, h.vouches.Handler(h.respondVouch))
+	net.Host.SetStreamHandler(protocolID, h.proofs.Handler(net.Host, h.respond))
+	net.Host.SetStreamHandler(headProtocolID, h.heads.Handler(net.Host, h.respondHead))
+	net.Host.SetStreamHandler(receiptProtocolID, h.receipts.Handler(net.Host, h.respondReceipt))
+	net.Host.SetStreamHandler(vouchProtocolID, h.vouches.Handler(net.Host, h.respondVouch))
 	return func() {
 		net.Host.RemoveStreamHandler(vouchProtocolID)
 		net.Host.RemoveStreamHandler(receiptProtocolID)

@@ -336,6 +336,7 @@ func (r *Reader) Progress() exchange.Progress {
 		if other != s {
 			more := other.Progress()
 			p.Blocks, p.Bytes = p.Blocks+more.Blocks, p.Bytes+more.Bytes
+			p.Arriving += more.Arriving
 		}
 	}
 	if s.wait != nil && s.wait.waiting.Load() {

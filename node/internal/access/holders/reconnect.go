@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -26,24 +27,28 @@ const (
 
 // watch reconnects to the session's sources whenever blocks are wanted and none arrives, until the session ends.
 func (w *wait) watch(ctx context.Context) {
-	blocks, moved := int64(0), time.Now()
+	var last exchange.Progress
+	moved := time.Now()
 	for sleep(ctx, w.session.done, watchInterval) {
 		p := w.session.Progress()
 		sources := w.sources(p)
-		if w.progressing(p.Blocks, blocks) {
-			blocks, moved = p.Blocks, time.Now()
+		if w.progressing(p, last) {
+			last, moved = p, time.Now()
 			w.noteMoving()
 		} else if time.Since(moved) >= redial.QuietTime && (w.begun.Load() || w.parked.Load() > 0) {
-			w.reconnect(ctx, sources, blocks)
+			w.reconnect(ctx, sources, last)
 		}
 	}
 }
 
-// progressing reports whether a block has arrived, or the reader wants none.
-func (w *wait) progressing(blocks, before int64) bool { return blocks != before || w.gets.Load() == 0 }
+// progressing reports whether a block or more of one has arrived, or the reader wants none. Bytes that were dropped and
+// come again do not count.
+func (w *wait) progressing(now, last exchange.Progress) bool {
+	return now.Blocks != last.Blocks || now.Arriving > last.Arriving || w.gets.Load() == 0
+}
 
 // reconnect keeps the sources connected and searches for others, until the fetch moves again or ends.
-func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks int64) {
+func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, last exchange.Progress) {
 	defer w.h.listStalled(w)()
 	ctx, cancel := context.WithCancel(ctx)
 	var tasks sync.WaitGroup
@@ -59,7 +64,7 @@ func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, blocks in
 			}
 		}
 	})
-	for p := w.session.Progress(); !w.progressing(p.Blocks, blocks); p = w.session.Progress() {
+	for p := w.session.Progress(); !w.progressing(p, last); p = w.session.Progress() {
 		away := w.lacksSource(sources, p)
 		w.waiting.Store(away)
 		if away {
@@ -89,7 +94,11 @@ func (w *wait) lacksSource(sources []peer.AddrInfo, progress exchange.Progress) 
 // keepConnected probes a source, redials it and proves the session's ticket again, until ctx ends.
 func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 	host := w.h.net.Host
+	var path netpath.Estimate // when it was last connected
 	for ready := true; ctx.Err() == nil; backoff.Sleep(ctx, redial.Pause) {
+		if redial.Connected(host, p.ID) {
+			path = netpath.Of(host, p.ID)
+		}
 		redial.Probe(ctx, host, p.ID)
 		if !redial.Connected(host, p.ID) {
 			ready = false
@@ -97,7 +106,7 @@ func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 			if w.paused() {
 				continue
 			}
-			if err := redial.Dial(ctx, host, p); dialerr.Of(err) == dialerr.Banned && !w.paused() {
+			if err := redial.DialOver(ctx, host, p, path); dialerr.Of(err) == dialerr.Banned && !w.paused() {
 				w.ban(p.ID)
 				return
 			} else if err != nil {
@@ -137,7 +146,7 @@ func (w *wait) search(ctx context.Context) {
 	}
 	var dials sync.WaitGroup
 	defer dials.Wait()
-	search, cancel := context.WithTimeout(ctx, searchTime)
+	search, cancel := context.WithTimeout(ctx, netpath.Stretch(w.h.net.Host, searchTime))
 	defer cancel()
 	if w.issuer().ID != "" {
 		dials.Go(func() { w.h.findIssuer(ctx, w.session.ticket) })

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
 const (
@@ -73,7 +74,7 @@ func (h *Holders) awaitRoot(ctx context.Context, key cid.Cid, done <-chan struct
 
 // lookForOthers greets the providers of a ticket's key.
 func (h *Holders) lookForOthers(ctx context.Context, t *heldTicket) {
-	ctx, cancel := context.WithTimeout(ctx, meetTime)
+	ctx, cancel := context.WithTimeout(ctx, netpath.Stretch(h.net.Host, meetTime))
 	defer cancel()
 	var greetings sync.WaitGroup
 	defer greetings.Wait()
@@ -125,7 +126,7 @@ func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, partTime)
+	ctx, cancel := context.WithTimeout(ctx, netpath.Of(h.net.Host, t.Peer.ID).Timeout(partTime))
 	defer cancel()
 	var pings sync.WaitGroup
 	defer pings.Wait()

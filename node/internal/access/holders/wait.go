@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -151,6 +152,11 @@ func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, sle
 
 // seeksFirstContact reports whether a fetch that has not begun goes on trying: see firstContactTime.
 func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
+	if issuer := w.issuer().ID; issuer != "" && w.session.ticket.dag.consulted.Load().running() {
+		if redial.Promising(w.h.net.Host, issuer) || w.h.connected(issuer) {
+			return true // the handshake or the proof is still under way
+		}
+	}
 	if time.Since(w.created) >= min(firstContactTime, w.patience.Limit) {
 		return false
 	}
@@ -175,7 +181,7 @@ func (w *wait) wasReachable(p peer.ID, began time.Time) bool {
 	w.mu.Unlock()
 	return w.proven(p) && slices.ContainsFunc(w.h.net.Host.Network().ConnsToPeer(p), func(c network.Conn) bool {
 		stat := c.Stat()
-		lasted := !stat.Opened.After(began) && time.Since(stat.Opened) >= steadyTime
+		lasted := !stat.Opened.After(began) && time.Since(stat.Opened) >= max(steadyTime, netpath.OfConn(w.h.net.Host, c).Timeout(0))
 		return !stat.Limited && (stat.Opened.Before(lastProgress) || lasted)
 	})
 }
@@ -198,7 +204,7 @@ func (w *wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
 	if issuer.ID != "" {
 		list = append(list, issuer)
 	}
-	if p.Blocks > 0 || (issuer.ID != "" && w.proven(issuer.ID) && redial.Connected(w.h.net.Host, issuer.ID)) {
+	if p.Blocks > 0 || p.Arriving > 0 || (issuer.ID != "" && w.proven(issuer.ID) && redial.Connected(w.h.net.Host, issuer.ID)) {
 		w.begun.Store(true)
 	}
 	for _, s := range p.Sources[:min(len(p.Sources), awaitedMax)] {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 )
@@ -28,16 +29,23 @@ func (h *Holders) validTicket(s labels.Scope) *heldTicket {
 	return nil
 }
 
-// consultIssuer proves a received ticket to its issuer, and waits up to issuerWait for the outcome.
+// consultIssuer proves a received ticket to its issuer. It waits for the outcome for issuerWait, and the time of the
+// path if the issuer is connected by then.
 func (h *Holders) consultIssuer(ctx context.Context, t *heldTicket) {
-	now, answered := time.Now(), make(chan struct{})
-	if old := t.dag.consulted.Load(); old != nil && !notify.Closed(old.done) {
-		sleep(ctx, old.done, issuerWait-now.Sub(old.began))
-		return
+	c := t.dag.consulted.Load()
+	if !c.running() {
+		c = &consultation{time.Now(), make(chan struct{})}
+		t.dag.consulted.Store(c)
+		h.spawn(func(ctx context.Context) {
+			defer close(c.done)
+			defer redial.Await(h.net.Host, t.Peer)()
+			h.greet(ctx, t.Peer, t)
+		})
 	}
-	t.dag.consulted.Store(&consultation{now, answered})
-	h.spawn(func(ctx context.Context) { h.greet(ctx, t.Peer, t); close(answered) })
-	sleep(ctx, answered, issuerWait)
+
+	if sleep(ctx, c.done, issuerWait-time.Since(c.began)) {
+		sleep(ctx, c.done, netpath.Of(h.net.Host, t.Peer.ID).Timeout(issuerWait)-time.Since(c.began))
+	}
 }
 
 // consultation is an exchange of proofs with the issuer, which shows whether it has withdrawn the ticket.
@@ -46,11 +54,13 @@ type consultation struct {
 	done  chan struct{}
 }
 
+func (c *consultation) running() bool { return c != nil && !notify.Closed(c.done) }
+
 // stillValid reports whether a ticket that a peer has proven is valid, after asking the issuer if that is
 // due.
 func (h *Holders) stillValid(ctx context.Context, t *heldTicket) bool {
 	last := t.dag.consulted.Load()
-	if !t.issued && t.ended() == nil && (last == nil || !notify.Closed(last.done) || time.Since(last.began) > issuerCheckInterval) {
+	if !t.issued && t.ended() == nil && (last == nil || last.running() || time.Since(last.began) > issuerCheckInterval) {
 		h.consultIssuer(ctx, t)
 	}
 	return h.validTicket(t.scope) != nil
@@ -58,7 +68,7 @@ func (h *Holders) stillValid(ctx context.Context, t *heldTicket) bool {
 
 // reinstated reports whether the issuer accepts a ticket that it has refused, as it does once a lost repo is restored.
 func (h *Holders) reinstated(ctx context.Context, t *heldTicket) bool {
-	ctx, cancel := context.WithTimeout(ctx, reinstateTime)
+	ctx, cancel := redial.Within(ctx, h.net.Host, t.Peer.ID, reinstateTime)
 	defer cancel()
 	return redial.Connect(ctx, h.net.Host, t.Peer) == nil && h.prove(ctx, t.Peer.ID, t) == nil
 }

@@ -19,13 +19,14 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
 // Protocol holds the bounds of an exchange. All fields are required. It is safe for concurrent use.
 type Protocol struct {
 	Life                    *lifetime.Lifetime // ends the answers, and waits for them
 	RequestSize, AnswerSize int                // bytes
-	Timeout                 time.Duration      // of a stream
+	Timeout                 time.Duration      // of the peer's part; the path's time is added
 	AnswersPerPeerMax       int                // at a time, across all handlers
 
 	mu        sync.Mutex // guards the following field
@@ -37,11 +38,11 @@ type Responder func(ctx context.Context, s network.Stream, request []byte) []byt
 
 // Ask sends a request and returns the answer. It uses a limited relay too, and never dials.
 func (p *Protocol) Ask(ctx context.Context, h host.Host, to peer.ID, id protocol.ID, request []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	ctx, cancel := netpath.WithTimeout(ctx, h, to, p.Timeout)
 	defer cancel()
 	s, err := h.NewStream(network.WithAllowLimitedConn(network.WithNoDial(ctx, string(id)), string(id)), to, id)
 	if err != nil {
-		return nil, err
+		return nil, netpath.Err(ctx, err)
 	}
 	defer s.Close()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
@@ -54,9 +55,9 @@ func (p *Protocol) Ask(ctx context.Context, h host.Host, to peer.ID, id protocol
 }
 
 // Handler returns the stream handler that answers with respond.
-func (p *Protocol) Handler(respond Responder) network.StreamHandler {
+func (p *Protocol) Handler(h host.Host, respond Responder) network.StreamHandler {
 	return func(s network.Stream) {
-		if err := p.answer(s, respond); err != nil {
+		if err := p.answer(h, s, respond); err != nil {
 			_ = s.Reset()
 			return
 		}
@@ -64,7 +65,7 @@ func (p *Protocol) Handler(respond Responder) network.StreamHandler {
 	}
 }
 
-func (p *Protocol) answer(s network.Stream, respond Responder) error {
+func (p *Protocol) answer(h host.Host, s network.Stream, respond Responder) error {
 	ctx, call, err := p.Life.Admit(context.Background())
 	if err != nil {
 		return err
@@ -75,7 +76,7 @@ func (p *Protocol) answer(s network.Stream, respond Responder) error {
 	if p.count(from, 1) > p.AnswersPerPeerMax {
 		return errors.New("too many concurrent requests")
 	}
-	limited, cancel := context.WithTimeout(ctx, p.Timeout)
+	limited, cancel := netpath.WithTimeout(ctx, h, from, p.Timeout)
 	defer cancel()
 	defer context.AfterFunc(limited, func() { _ = s.Reset() })()
 	request := make([]byte, p.RequestSize)

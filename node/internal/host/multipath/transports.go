@@ -24,8 +24,8 @@ import (
 // TCP returns a constructor of libp2p's TCP transport, for libp2p.Transport. connstats can read its sockets, and set their
 // congestion control.
 func (s *Service) TCP() any {
-	return func(u transport.Upgrader, resources network.ResourceManager, shared *tcpreuse.ConnMgr) (*tcp.TcpTransport, error) {
-		return tcp.NewTCPTransport(upgrader{u, s}, resources, shared)
+	return func(u transport.Upgrader, resources network.ResourceManager, shared *tcpreuse.ConnMgr, opts ...tcp.Option) (*tcp.TcpTransport, error) {
+		return tcp.NewTCPTransport(upgrader{u, s}, resources, shared, opts...)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/transport"
@@ -17,6 +18,7 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
 const (
@@ -56,7 +58,7 @@ func (l *linkChecker) suspect(relays ...peer.ID) {
 }
 
 // run makes the checks, one at a time for each connection, until ctx ends.
-func (l *linkChecker) run(ctx context.Context, n network.Network) {
+func (l *linkChecker) run(ctx context.Context, h host.Host) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	running, ended := make(map[network.Conn]bool), make(chan network.Conn, checksMax)
@@ -67,10 +69,10 @@ func (l *linkChecker) run(ctx context.Context, n network.Network) {
 		case c := <-ended:
 			delete(running, c)
 		case p := <-l.suspects:
-			for _, c := range directConns(n, p) {
+			for _, c := range directConns(h.Network(), p) {
 				if !running[c] && len(running) < checksMax && time.Since(c.Stat().Opened) >= youngTime {
 					running[c] = true
-					tasks.Go(func() { checkRelay(ctx, n, c); ended <- c })
+					tasks.Go(func() { checkRelay(ctx, h, c); ended <- c })
 				}
 			}
 		}
@@ -79,7 +81,7 @@ func (l *linkChecker) run(ctx context.Context, n network.Network) {
 
 // checkRelay closes a connection that stays silent although a new one to the same address works. It does not close
 // it during an outage: the connection may survive, and the relay would miss the close and go on using it.
-func checkRelay(ctx context.Context, n network.Network, c network.Conn) {
+func checkRelay(ctx context.Context, h host.Host, c network.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
 	var pinging sync.WaitGroup
 	defer pinging.Wait()
@@ -90,10 +92,12 @@ func checkRelay(ctx context.Context, n network.Network, c network.Conn) {
 	if slices.ContainsFunc(c.GetStreams(), isCircuit) {
 		timeout = busyPingTime
 	}
-	for wait := pingTime; backoff.Sleep(ctx, wait) && pathIsDown(ctx, n, c); wait = redialPauseMin {
+	before := netpath.OfConn(h, c)
+	for wait := max(pingTime, before.Timeout(0)); backoff.Sleep(ctx, wait) && pathIsDown(ctx, h.Network(), c); wait = redialPauseMin {
+		before = netpath.OfConn(h, c)
 		timeout = pingTime // an outage explains the silence, not a queue
 	}
-	if backoff.Sleep(ctx, timeout) {
+	if backoff.Sleep(ctx, max(timeout, before.Timeout(0))) && !netpath.OfConn(h, c).MovedSince(before) {
 		_ = c.Close()
 	}
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 const (
@@ -54,7 +56,7 @@ func (p *puncher) open() (err error) {
 	// This placeholder has it ready from the start; FilterLocal supplies the real addresses.
 	placeholder := func() []ma.Multiaddr { return []ma.Multiaddr{ma.StringCast("/p2p-circuit")} }
 	p.service, err = holepunch.NewService(quickDialHost{p.host}, p.host.IDService(), placeholder,
-		holepunch.WithAddrFilter(p), holepunch.WithTracer(p), holepunch.DirectDialTimeout(punchTime))
+		holepunch.WithAddrFilter(p), holepunch.WithTracer(p), holepunch.DirectDialTimeout(redial.DialTimeMax))
 	if err == nil {
 		p.host.Network().Notify(p.watch)
 	}
@@ -129,7 +131,7 @@ func (p *puncher) Trace(e *holepunch.Event) {
 }
 
 // PunchFailed reports whether a hole punch with a peer has failed, and no direct connection has followed.
-// Both peers learn of a failure, after punchTime at most; two further attempts follow.
+// Both peers learn of a failure, as a rule after punchTime; two further attempts follow.
 func (r *Relays) PunchFailed(p peer.ID) bool {
 	if r.punch == nil {
 		return false
@@ -144,10 +146,12 @@ func (r *Relays) PunchFailed(p peer.ID) bool {
 // addresses, which behind NAT are mere observations, and would wait punchTime for that to fail.
 type quickDialHost struct{ Host }
 
-// Connect implements host.Host.
+// Connect implements host.Host. A punch that has got through may finish its handshake after punchTime.
 func (h quickDialHost) Connect(ctx context.Context, p peer.AddrInfo) error {
 	if punching, _, _ := network.GetSimultaneousConnect(ctx); punching {
-		return h.Host.Connect(ctx, p)
+		ctx, cancel := redial.Overtime(ctx, punchTime, func() bool { return redial.Promising(h, p.ID) })
+		defer cancel()
+		return netpath.Err(ctx, h.Host.Connect(ctx, p))
 	}
 	result := make(chan error, 1)
 	go func() {

@@ -20,6 +20,7 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -32,7 +33,7 @@ var (
 )
 
 const (
-	// reserveTime bounds the dial and the request of one reservation.
+	// reserveTime bounds the dial and the request of one reservation, on a quick path.
 	reserveTime = 12 * time.Second
 	// A reservation is renewed after half of its time, but no sooner than renewMin.
 	renewMin = 10 * time.Second
@@ -84,12 +85,16 @@ func (r *Relays) Via(ctx context.Context, at peer.AddrInfo) (err error) {
 
 // reserve dials a relay, whatever libp2p's dial backoff says, and makes or renews a reservation.
 func reserve(ctx context.Context, h host.Host, e relay) (grant, error) {
-	ctx, cancel := context.WithTimeout(ctx, reserveTime)
+	began := time.Now()
+	dial, cancel := redial.Within(ctx, h, e.ID, reserveTime)
 	defer cancel()
 	redial.ClearBackoff(h, e.ID)
-	if err := h.Connect(network.WithForceDirectDial(ctx, "relay reservation"), e.AddrInfo); err != nil {
-		return grant{}, err
+	if err := h.Connect(network.WithForceDirectDial(dial, "relay reservation"), e.AddrInfo); err != nil {
+		return grant{}, netpath.Err(dial, err)
 	}
+
+	ctx, cancel = context.WithTimeout(ctx, max(reserveTime-time.Since(began), netpath.Of(h, e.ID).Timeout(pingTime)))
+	defer cancel()
 	conns := directConns(h.Network(), e.ID) // before the request: a later connection may be to a restarted relay
 	got, err := request(ctx, h, e.ID)
 	if errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) {

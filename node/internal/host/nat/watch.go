@@ -42,7 +42,7 @@ func (r *Relays) Watch(ctx context.Context, h host.Host, announced bool) error {
 	}
 	defer r.punch.close()
 	tasks, ctx := errgroup.WithContext(ctx)
-	tasks.Go(func() error { r.links.run(ctx, r.host.Network()); return nil })
+	tasks.Go(func() error { r.links.run(ctx, r.host); return nil })
 	tasks.Go(func() error { return r.watchRelays(ctx) })
 	tasks.Go(func() error {
 		k := reserver{Relays: r, judge: Judge{Announced: announced, Stated: r.stated}, emittedVerdict: network.ReachabilityPublic}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -20,6 +21,8 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // circuits is libp2p's relay transport, except that a dead or slow relay delays no other. libp2p's client dials a peer's
@@ -28,6 +31,7 @@ type circuits struct {
 	*client.Client // listens
 	host           host.Host
 	upgrader       *firstCircuit
+	limits         *redial.Limits
 }
 
 // useCircuits replaces libp2p's relay transport.
@@ -35,12 +39,12 @@ func useCircuits(c *libp2p.Config) error {
 	return c.Apply(libp2p.DisableRelay(), libp2p.WithFxOption(fx.Invoke(addCircuits)))
 }
 
-func addCircuits(h host.Host, s *swarm.Swarm, upgrader transport.Upgrader) error {
+func addCircuits(h host.Host, s *swarm.Swarm, upgrader transport.Upgrader, limits *redial.Limits) error {
 	c, err := client.New(h, upgrader)
 	if err != nil {
 		return fmt.Errorf("create relay transport: %w", err)
 	}
-	if err := s.AddTransport(circuits{c, h, &firstCircuit{Upgrader: upgrader}}); err != nil {
+	if err := s.AddTransport(circuits{c, h, &firstCircuit{Upgrader: upgrader}, limits}); err != nil {
 		return fmt.Errorf("add relay transport: %w", err)
 	}
 	if err := s.Listen(ma.StringCast("/p2p-circuit")); err != nil {
@@ -65,15 +69,36 @@ func (t circuits) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID) (transpor
 			t.host.Peerstore().AddAddr(relay, at, peerstore.TempAddrTTL)
 		}
 	}
-	if _, err := t.host.Network().DialPeer(ctx, relay); err != nil {
-		return nil, fmt.Errorf("dial relay %s: %w", relay, err)
-	}
 
-	dialer, err := client.New(t.host, t.upgrader) // it is never started, and so needs no Close
-	if err != nil {
-		return nil, fmt.Errorf("create relay transport: %w", err)
+	// The dial of the relay has its own limits. A peer behind a relay that was slow to answer gets the time of that path.
+	began := time.Now()
+	reaching, cancel := redial.Within(ctx, t.host, relay, dialTime)
+	defer cancel()
+	if _, err := t.host.Network().DialPeer(reaching, relay); err != nil {
+		return nil, fmt.Errorf("dial relay %s: %w", relay, netpath.Err(reaching, err))
 	}
-	return dialer.Dial(ctx, a, p)
+	silence := max(dialTime-time.Since(began), netpath.Of(t.host, relay).Timeout(dialTime/2))
+
+	return t.limits.Dial(ctx, a, p, silence, func(ctx context.Context, answered func()) (transport.CapableConn, error) {
+		dialer, err := client.New(t.host, answeredCircuit{t.upgrader, answered}) // it is never started, and so needs no Close
+		if err != nil {
+			return nil, fmt.Errorf("create relay transport: %w", err)
+		}
+		return dialer.Dial(ctx, a, p)
+	})
+}
+
+// answeredCircuit reports that the peer has accepted a circuit.
+type answeredCircuit struct {
+	transport.Upgrader
+	answered func()
+}
+
+// Upgrade implements transport.Upgrader.
+func (u answeredCircuit) Upgrade(ctx context.Context, t transport.Transport, circuit manet.Conn, dir network.Direction,
+	p peer.ID, scope network.ConnManagementScope) (transport.CapableConn, error) {
+	u.answered()
+	return u.Upgrader.Upgrade(ctx, t, circuit, dir, p, scope)
 }
 
 var errLaterCircuit = errors.New("another relay has answered first")

@@ -32,7 +32,7 @@ func loopbackHost(t *testing.T, options ...libp2p.Option) host.Host {
 }
 
 func circuitDialer(t *testing.T, options ...libp2p.Option) host.Host {
-	return loopbackHost(t, append(options, dialling(proxyws.FromEnvironment(slog.Default())))...)
+	return loopbackHost(t, append(options, limitDials, dialling(proxyws.FromEnvironment(slog.Default())))...)
 }
 
 // behindRelays returns a peer with the address of a circuit through each of some new relays.

@@ -13,6 +13,7 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -25,7 +26,7 @@ func Rejection(ctx context.Context, h host.Host, p peer.ID) error {
 	if err == nil {
 		defer s.Reset()
 		if maddr.IsBrowser(s.Conn().RemoteMultiaddr()) { // these end their streams before the connection, so only an answer counts
-			_ = s.SetDeadline(time.Now().Add(dialTime)) // it fails only with the stream
+			_ = s.SetDeadline(time.Now().Add(netpath.Of(h, p).Timeout(dialTime))) // it fails only with the stream
 			err = multistream.SelectProtoOrFail(protocol.ID(ping.ID), s)
 		}
 	}

@@ -31,9 +31,6 @@ const (
 	// tcpDelay is the head start of QUIC over TCP on public ones. Kubo and earlier releases punch a hole only by the
 	// transport that they have used with their relay, which is usually QUIC.
 	tcpDelay = 2 * time.Second
-	// dialTime is how long an address may take to become a connection. Lookups and fetches wait that
-	// long for each dead peer.
-	dialTime = 6 * time.Second
 )
 
 // newHost makes the libp2p host from o and the node's own options. It maps no port on the router by itself: a node
@@ -42,7 +39,6 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	opts := []libp2p.Option{
 		libp2p.UserAgent("p2pnode"),
 		libp2p.DisableMetrics(),
-		libp2p.WithDialTimeout(dialTime),
 	}
 	if len(o.PSK) > 0 {
 		if len(o.PSK) != 32 {
@@ -56,10 +52,11 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	}
 
 	route := proxyws.FromEnvironment(o.Logger)
-	opts = append(opts, connections(o), identity(key), security, smallPeerstore)
-	overTCP, overQUIC := libp2p.Transport(tcp.NewTCPTransport), libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC())
+	opts = append(opts, connections(o), identity(key), security, muxer, smallPeerstore, limitDials)
+	untimed := tcp.WithConnectionTimeout(0) // see limitDials
+	overTCP, overQUIC := libp2p.Transport(tcp.NewTCPTransport, untimed), libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC())
 	if o.Multipath != nil {
-		overTCP, overQUIC = libp2p.Transport(o.Multipath.TCP()), libp2p.Transport(o.Multipath.QUIC(), handshake.QUIC())
+		overTCP, overQUIC = libp2p.Transport(o.Multipath.TCP(), untimed), libp2p.Transport(o.Multipath.QUIC(), handshake.QUIC())
 	}
 	if len(o.PSK) > 0 {
 		opts = append(opts, privateTransports(overTCP, route))

@@ -184,7 +184,11 @@ func sharedAddr(h host.Host, a ma.Multiaddr) (network string, addr *net.TCPAddr,
 	if !ok {
 		return "", nil, false
 	}
-	if t, ok := s.TransportForListening(a).(*tcp.TcpTransport); !ok || !t.UseReuseport() {
+	outer, ok := s.TransportForListening(a).(*limited)
+	if !ok {
+		return "", nil, false
+	}
+	if t, ok := outer.Transport.(*tcp.TcpTransport); !ok || !t.UseReuseport() {
 		return "", nil, false
 	}
 	at, err := manet.ToNetAddr(a)

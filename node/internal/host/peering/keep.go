@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/logs"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -93,10 +94,10 @@ func (s *Set) connect(ctx context.Context, m *member, out *outage) error {
 // dial makes a connection that can carry data, which may take a hole punch.
 func (s *Set) dial(ctx context.Context, p peer.AddrInfo) error {
 	redial.DropUnpunched(s.o.Host, p.ID)
-	attempt, cancel := context.WithTimeout(ctx, attemptTime)
+	attempt, cancel := redial.Within(ctx, s.o.Host, p.ID, attemptTime)
 	defer cancel()
 	if err := redial.Connect(attempt, s.o.Host, p); err != nil {
-		return err
+		return netpath.Err(attempt, err)
 	}
 	return redial.Direct(ctx, s.o.Host, p.ID)
 }

@@ -72,7 +72,7 @@ func OpenSender(ctx context.Context, o Options) (*Sender, error) {
 		s.remember(r)
 	}
 	if o.Host != nil {
-		o.Host.SetStreamHandler(possessionProtocol, possession(o).Handler(s.provePossession))
+		o.Host.SetStreamHandler(possessionProtocol, possession(o).Handler(o.Host, s.provePossession))
 		o.Host.SetStreamHandler(reportProtocol, forHosts(s, s.takeReport))
 		o.Host.SetStreamHandler(thumbnailProtocol, forHosts(s, s.giveThumbnail))
 	}

@@ -1,0 +1,170 @@
+package p2phost
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/test"
+	"github.com/libp2p/go-libp2p/core/transport"
+	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/testground/fabric"
+)
+
+func virtualHost(t *testing.T, options ...libp2p.Option) host.Host {
+	h := must.Get(libp2p.New(append(options, libp2p.DisableMetrics(), libp2p.DisableRelay(), limitDials)...))
+	t.Cleanup(func() { h.Close() })
+	return h
+}
+
+// scripted is a transport without sockets. Port 1 is silent, port 2 refuses, and port 3 answers after 2 s and then hangs.
+type scripted struct{ transport.Transport }
+
+func (scripted) Protocols() []int          { return []int{ma.P_TCP} }
+func (scripted) CanDial(ma.Multiaddr) bool { return true }
+func (scripted) Proxy() bool               { return false }
+
+func (scripted) DialWithUpdates(ctx context.Context, a ma.Multiaddr, _ peer.ID, updates chan<- transport.DialUpdate) (transport.CapableConn, error) {
+	switch must.Get(a.ValueForProtocol(ma.P_TCP)) {
+	case "2":
+		return nil, syscall.ECONNREFUSED
+	case "3":
+		backoff.Sleep(ctx, 2*time.Second)
+		updates <- transport.DialUpdate{Kind: transport.UpdateKindHandshakeProgressed, Addr: a}
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestDialsLastAsLongAsTheyPromise(t *testing.T) {
+	const silent, refusing, slow = "/ip4/10.0.0.1/tcp/1", "/ip4/10.0.0.1/tcp/2", "/ip4/10.0.0.1/tcp/3"
+	for _, c := range []struct {
+		name          string
+		addrs         []string
+		awaited, gone bool
+		want          time.Duration
+	}{
+		{"dead", []string{silent}, false, false, connectTime},
+		{"answering", []string{silent, slow}, false, false, 22 * time.Second},
+		{"awaited", []string{silent, "/ip4/127.0.0.1/tcp/2"}, true, false, redial.AwaitTime},
+		{"awaited but gone", []string{silent, refusing}, true, true, connectTime},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := virtualHost(t, libp2p.NoListenAddrs, libp2p.Transport(func() scripted { return scripted{} }))
+			p := peer.AddrInfo{ID: test.RandPeerIDFatal(t)}
+			for _, a := range c.addrs {
+				p.Addrs = append(p.Addrs, ma.StringCast(a))
+			}
+			if c.awaited {
+				defer redial.Await(h, p)()
+			}
+
+			began := time.Now()
+			ctx, cancel := redial.Within(t.Context(), h, p.ID, 10*time.Second)
+			defer cancel()
+			err := h.Connect(ctx, p)
+			if took := time.Since(began); (took-c.want).Abs() > time.Second || !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("%s: %v after %v, want a timeout after %v", c.name, err, took, c.want)
+			}
+			if cause := dialerr.Of(err); (cause.Describe(err) == cause.Words()) != c.gone {
+				t.Errorf("%s: the peer %s", c.name, cause.Describe(err))
+			}
+		})
+	}
+}
+
+func TestIdentifyBehindAFullQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := fabric.New(fabric.Options{Congestion: true, Latency: func(_, _ netip.Addr) time.Duration { return 3 * time.Second }})
+		t.Cleanup(func() { f.Close() })
+		at := func(ip string) host.Host {
+			return virtualHost(t, f.NIC(netip.MustParseAddr(ip), fabric.Line{}).Transport(), libp2p.ListenAddrStrings("/ip4/"+ip+"/tcp/1"))
+		}
+		a, b := at("10.0.0.1"), *host.InfoFromHost(at("10.0.0.2"))
+		go Reidentify(t.Context(), a)
+
+		defer redial.Await(a, b)()
+		must.Succeed(t, redial.Dial(t.Context(), a, b))
+		time.Sleep(13 * time.Second)
+		if must.Get(a.Peerstore().FirstSupportedProtocol(b.ID, ping.ID)) == "" {
+			t.Error("the peer is not identified")
+		}
+		if got := netpath.Stretch(a, time.Second); got <= time.Second {
+			t.Errorf("a lookup's second lasts %v", got)
+		}
+	})
+}
+
+// slowConn reads 4 kB a second until its end, and then neither reads nor writes.
+type slowConn struct {
+	net.Conn
+	end    time.Time
+	closed <-chan struct{}
+}
+
+func (c slowConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p[:min(len(p), 4000)])
+	time.Sleep(time.Duration(n) * time.Second / 4000)
+	c.freeze()
+	return n, err
+}
+
+func (c slowConn) Write(p []byte) (int, error) {
+	c.freeze()
+	return c.Conn.Write(p)
+}
+
+func (c slowConn) freeze() {
+	if time.Now().After(c.end) {
+		<-c.closed
+	}
+}
+
+// muxedConn is enough of a connection for an estimate.
+type muxedConn struct {
+	network.Conn
+	muxed network.MuxedConn
+}
+
+func (c muxedConn) As(target any) bool { return c.muxed.As(target) }
+func (muxedConn) RemotePeer() peer.ID  { return "far" }
+func (muxedConn) ID() string           { return "1" }
+
+func TestMuxerClosesTheDeadButNotTheSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := virtualHost(t, libp2p.NoListenAddrs, libp2p.NoTransports)
+		var config libp2p.Config
+		must.Do(muxer(&config))
+		here, there := net.Pipe()
+		end := time.Now().Add(5 * time.Minute)
+		near := must.Get(config.Muxers[0].Muxer.NewConn(here, false, nil)).(*metered)
+		far := must.Get(config.Muxers[0].Muxer.NewConn(slowConn{there, end, near.session.CloseChan()}, true, nil))
+		defer far.Close()
+		must.Get(near.session.Ping())
+
+		s := must.Get(near.OpenStream(t.Context()))
+		go s.Write(make([]byte, 2<<20))
+		go io.Copy(io.Discard, must.Get(far.AcceptStream()))
+		near.keepAlive(func() netpath.Estimate { return netpath.OfConn(h, muxedConn{muxed: near}) })
+		if after := time.Since(end); after < 0 || after > pingPeriod+pongTime+time.Second {
+			t.Errorf("closed %v after the line's end", after)
+		}
+	})
+}
