@@ -112,7 +112,7 @@ func (e *NotFoundError) dialFailure() string {
 	if c == dialerr.Unknown && e.Reason.DialErr != nil {
 		return "was not reached: " + firstLine(e.Reason.DialErr)
 	}
-	return c.Words()
+	return c.Describe(e.Reason.DialErr)
 }
 
 // Remedy returns advice for the user, or "" if there is none.

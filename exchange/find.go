@@ -116,7 +116,7 @@ func (x *Exchange) dial(ctx context.Context, p peer.ID) swap.DialFailed {
 
 // connect connects to a peer and finds out which version of bitswap it speaks.
 func (x *Exchange) connect(ctx context.Context, p peer.ID) error {
-	dial, cancel := context.WithTimeout(ctx, dialTime)
+	dial, cancel := redial.Within(ctx, x.host, p, dialTime)
 	defer cancel()
 	if err := x.host.Connect(dial, peer.AddrInfo{ID: p}); err != nil || x.speaks(p, protocols) != "" {
 		return netpath.Err(dial, err)

@@ -134,6 +134,11 @@ func (t *Transport) admit(dir network.Direction, far ma.Multiaddr, p peer.ID) (n
 
 // Dial connects to p, in two round trips.
 func (t *Transport) Dial(ctx context.Context, addr ma.Multiaddr, p peer.ID) (transport.CapableConn, error) {
+	return t.DialWithUpdates(ctx, addr, p, nil)
+}
+
+// DialWithUpdates is Dial, and reports the answer to the first packet, as libp2p's TCP does.
+func (t *Transport) DialWithUpdates(ctx context.Context, addr ma.Multiaddr, p peer.ID, updates chan<- transport.DialUpdate) (transport.CapableConn, error) {
 	to, err := endpoint(addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
@@ -144,7 +149,7 @@ func (t *Transport) Dial(ctx context.Context, addr ma.Multiaddr, p peer.ID) (tra
 	}
 	simultaneous, _, _ := network.GetSimultaneousConnect(ctx)
 	punches := simultaneous && t.nic.f.o.HolePunching
-	c, err := t.dial(ctx, &dial{t: t, to: to, peer: p, scope: scope, punches: punches, done: make(chan struct{})})
+	c, err := t.dial(ctx, &dial{t: t, to: to, peer: p, scope: scope, punches: punches, updates: updates, done: make(chan struct{})})
 	if err != nil {
 		scope.Done()
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
@@ -160,8 +165,14 @@ func (t *Transport) Dial(ctx context.Context, addr ma.Multiaddr, p peer.ID) (tra
 // dial starts a simulated dial, and waits for its connection. If ctx ends or the dial times out first, it abandons the
 // dial and closes a connection that was made meanwhile.
 func (t *Transport) dial(ctx context.Context, d *dial) (transport.CapableConn, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, dialTimeout, errUnreachable)
-	defer cancel()
+	deadline, _ := ctx.Deadline()
+	d.untimed = time.Until(deadline) > dialTimeout
+	if !d.untimed {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, dialTimeout, errUnreachable)
+		defer cancel()
+	}
+
 	f := t.nic.f
 	f.mu.Lock()
 	f.at(time.Now(), d.begin)
@@ -194,6 +205,9 @@ type dial struct {
 	scope  network.ConnManagementScope
 	done   chan struct{}
 	given  bool // the dialer has given up
+	// untimed means that the host has replaced libp2p's timeouts with longer ones of its own, as a node does.
+	untimed bool
+	updates chan<- transport.DialUpdate // may be nil
 	// punches means that the dial is a hole punch.
 	punches bool
 	// answered means that the other end has received the first packet.
@@ -218,7 +232,7 @@ func (d *dial) begin(now time.Time) {
 	}
 
 	pause := retryFirst << d.tries
-	if f.o.Strict {
+	if f.o.Strict && !d.untimed {
 		pause = min(pause, connectTimeout-d.waited)
 	}
 	if pause == 0 {
@@ -257,11 +271,23 @@ func (d *dial) knock(now time.Time, to *NIC) {
 		f.at(back, func(time.Time) { d.end(nil, f.refusal()) })
 		return
 	}
+	f.at(back, d.report)
 	trips := time.Duration(handshakeTrips-1) * (f.delay(from, to) + f.delay(to, from))
 	if loss > 0 && f.o.Congestion {
 		trips += f.stall(loss, trips) + f.stall(loss, trips) // one packet each way
 	}
 	f.at(now.Add(trips), func(now time.Time) { d.accept(now, to) })
+}
+
+// report tells the dialer that its first packet is answered.
+func (d *dial) report(time.Time) {
+	if d.given {
+		return
+	}
+	select {
+	case d.updates <- transport.DialUpdate{Kind: transport.UpdateKindHandshakeProgressed, Addr: multiaddr(d.to)}:
+	default:
+	}
 }
 
 // stall draws how long a lone packet is delayed by loss. Each loss takes a timeout, which doubles.

@@ -38,7 +38,7 @@ func Twice(ctx context.Context, h host.Host, p peer.ID, dial func(context.Contex
 		// It may have collided with the peer's own dial, which fails both over TCP, or met libp2p's backoff.
 	case mayBeStale(h, p, err):
 		var cancel context.CancelFunc
-		ctx, cancel = Within(ctx, h, p, staleRetryTime)
+		ctx, cancel = context.WithTimeout(ctx, staleRetryTime)
 		defer cancel()
 	default:
 		return err

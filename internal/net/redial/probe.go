@@ -31,15 +31,6 @@ const (
 	greeting = "\x13/multistream/1.0.0\n"
 )
 
-// Heard is netpath.Heard.
-func Heard(h host.Host, c network.Conn) { netpath.Heard(h, c) }
-
-// Reader is netpath.Reader.
-func Reader(h host.Host, s network.Stream) io.Reader { return netpath.Reader(h, s) }
-
-// HeardSince is netpath.HeardSince.
-func HeardSince(h host.Host, p peer.ID, t time.Time) bool { return netpath.HeardSince(h, p, t) }
-
 // Probe closes the connections to a peer that are dead. It sends nothing to a peer that has just sent data. Otherwise
 // it probes the peer's relays too: the same outage may have killed the way to them.
 func Probe(ctx context.Context, h host.Host, p peer.ID) {

@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
@@ -99,7 +100,7 @@ func TestProbeSparesASlowLine(t *testing.T) {
 		time.Sleep(time.Second)
 		nic.SetLine(fabric.Line{Up: 100})
 		go redial.Probe(w.Context(), a, b.ID())
-		if got, err := io.ReadAll(redial.Reader(a, s)); len(got) != 3 {
+		if got, err := io.ReadAll(netpath.Reader(a, s)); len(got) != 3 {
 			w.Errorf("read %v, %v", got, err)
 		}
 		nic.SetLine(fabric.Line{})

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -42,7 +43,7 @@ func (d *Doc) Connect(ctx context.Context, issuer peer.AddrInfo) error {
 	}
 	for _, c := range h.Network().ConnsToPeer(issuer.ID) {
 		if !c.Stat().Opened.Before(began) {
-			redial.Heard(h, c) // the handshake shows that the issuer is alive
+			netpath.Heard(h, c) // the handshake shows that the issuer is alive
 		}
 	}
 	patience.Tell(redial.Moving)
@@ -66,7 +67,7 @@ func (d *Doc) WithReconnect(ctx context.Context, issuer peer.AddrInfo, request f
 		// After the machine has slept, a stream times out before its connection is known to be dead.
 		silent := isTimeout(err)
 		lost := silent || !redial.Connected(h, issuer.ID) || slices.ContainsFunc(before, network.Conn.IsClosed) || errors.Is(err, network.ErrReset)
-		begun = begun || redial.HeardSince(h, issuer.ID, began)
+		begun = begun || netpath.HeardSince(h, issuer.ID, began)
 		if err == nil || patience.Limit <= 0 || !lost || !begun || IsRefusal(err) || ctx.Err() != nil {
 			return err
 		}

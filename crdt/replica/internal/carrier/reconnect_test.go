@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -29,7 +30,7 @@ func TestReconnectRepeatsAfterTimeout(t *testing.T) {
 		if requests++; requests > 1 {
 			return true, nil
 		}
-		redial.Heard(own, own.Network().ConnsToPeer(issuer)[0])
+		netpath.Heard(own, own.Network().ConnsToPeer(issuer)[0])
 		return true, fmt.Errorf("pull: %w", os.ErrDeadlineExceeded)
 	})
 	if err != nil || requests != 2 {

@@ -23,6 +23,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -250,7 +251,7 @@ func (m *Mesh) ServeFeed(ctx context.Context, st *stream.Stream) bool {
 		return true
 	}
 
-	for in := bufio.NewReader(redial.Reader(m.o.Station.Host, st.Stream)); ; {
+	for in := bufio.NewReader(netpath.Reader(m.o.Station.Host, st.Stream)); ; {
 		frame, err := wire.ReadFeed(in)
 		if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
 			m.o.Set.OnFault(from, fault.DocMalformed)

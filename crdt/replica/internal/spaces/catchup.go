@@ -26,6 +26,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -239,7 +240,7 @@ func (m *reporter) Pull(ctx context.Context, doc commit.ID) (moved bool, err err
 
 	// On a slow line a pull can time out behind the bytes of others. The member is sending then, not failing.
 	m.of.spaces.set.Log.Debug("catch up", "doc", doc, "peer", m.peer, "err", err)
-	moved = moved || redial.HeardSince(m.of.spaces.station.Host, m.peer, began.Add(stream.IdleTimeout/2))
+	moved = moved || netpath.HeardSince(m.of.spaces.station.Host, m.peer, began.Add(stream.IdleTimeout/2))
 
 	version, _ := m.of.spaces.mesh.Reported(m.report, doc)
 	hasNone := station.IsDenied(err) && version == wire.Digest{}

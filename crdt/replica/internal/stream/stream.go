@@ -21,6 +21,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -93,7 +94,7 @@ func (st *Stream) Read(b []byte) (int, error) {
 func (st *Stream) watchQuiet(ctx context.Context, h host.Host, p peer.ID, read <-chan struct{}) {
 	redial.Probe(ctx, h, p)
 	for since := time.Now(); backoff.SleepUnless(read, redial.QuietTime); since = time.Now() {
-		if redial.HeardSince(h, p, since) {
+		if netpath.HeardSince(h, p, since) {
 			_ = st.SetReadDeadline(st.deadline()) // the read reports a stream that has ended
 		}
 	}
@@ -146,7 +147,7 @@ func Request(ctx context.Context, h host.Host, to peer.ID, id protocol.ID, reque
 		return nil, 0, err
 	}
 	st := New(ctx, s)
-	st.reader = redial.Reader(h, s)
+	st.reader = netpath.Reader(h, s)
 	st.quiet = func(read <-chan struct{}) { st.watchQuiet(ctx, h, to, read) }
 	if _, err = st.Write(request); err == nil {
 		err = s.CloseWrite()
