@@ -41,6 +41,7 @@ type RestoreResult struct {
 	Private    int   `json:"private"`    // private pins, neither announced nor served
 	Skipped    int   `json:"skipped"`    // documents, keys or kinds of roots not restored
 	Keys       int   `json:"keys"`       // keys of IPNS names added
+	SameKey    bool  `json:"same_key"`   // this repo already had the private key of every restored one
 }
 
 // Restore imports the content of other repos, even damaged ones: blocks, documents, the keys of IPNS names, and every

@@ -224,7 +224,11 @@ func (s *Store) openIndex(ctx context.Context) error {
 		return err
 	}
 
-	s.opts.Logger.Warn("index is being rebuilt from the segments", "dir", s.dir, "cause", err)
+	if errors.Is(err, errNoIndex) {
+		s.opts.Logger.Warn("index is being built from the segments, since there is none, as in a backup", "dir", s.dir)
+	} else {
+		s.opts.Logger.Warn("index is being rebuilt from the segments", "dir", s.dir, "cause", err)
+	}
 	if err := s.closeIndex(); err != nil {
 		s.opts.Logger.Warn("cannot close the damaged index", "err", err)
 	}

@@ -72,6 +72,9 @@ func (s *Store) isShared(n uint32) bool {
 	return err == nil && outfile.Names(info) > 1
 }
 
+// errNoIndex is the state of a backup, which leaves the index out.
+var errNoIndex = fmt.Errorf("load index: the index is empty but the segments are not: %w", ErrIndex)
+
 // An origin says where an index comes from.
 type origin int
 
@@ -96,7 +99,7 @@ func (s *Store) loadIndex(ctx context.Context, dir string, from origin) error {
 	// An index without a state is new, which is right only for a store without blocks.
 	if !found {
 		if s.hasSections() {
-			return fmt.Errorf("load index: the index is empty but the segments are not: %w", ErrIndex)
+			return errNoIndex
 		}
 		_, err := s.index().Update(nil, &index.Position{})
 		return err

@@ -64,6 +64,7 @@ type Restored struct {
 	Incomplete                    int
 	Roots, Docs, Private, Skipped int
 	Keys                          int
+	SameKey                       bool
 }
 
 // ErrArchive means a tar that is cut off or damaged.
@@ -128,8 +129,10 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 		r.linked = new(dag.Set) // it has an entry for each leaf
 	}
 
+	r.res.SameKey = len(r.repos) > 0
 	for _, old := range r.repos {
 		old.sameKey = r.hasKeyOf(old)
+		r.res.SameKey = r.res.SameKey && old.sameKey
 		// The blocks are still private, so none is served before the lists that deny it are in place.
 		if err := r.restoreDenylists(old); err != nil {
 			return r.res, fmt.Errorf("denylists: %w", err)

@@ -44,7 +44,11 @@ func docExportCommand(a *app) *cobra.Command {
 				return err
 			}
 			defer d.Close()
-			return env.CopyTo(a.Stdout, d)
+			if err := env.CopyTo(a.Stdout, d); err != nil {
+				return err
+			}
+			a.noteAttachments(cmd.Context(), b, args[0])
+			return nil
 		})
 }
 
@@ -66,7 +70,16 @@ func (a *app) exportDoc(ctx context.Context, b *env.Backend, doc, name string) e
 	if err := f.Commit(); err != nil {
 		return err
 	}
+	a.noteAttachments(ctx, b, doc)
 	return a.End()
+}
+
+// noteAttachments tells the user that an archive lacks the document's attachments.
+func (a *app) noteAttachments(ctx context.Context, b *env.Backend, doc string) {
+	list, _ := b.Attachments(ctx, doc) // only a private document has any
+	if n := len(list.Attachments); n > 0 {
+		a.Note("not exported: %s; to keep them, use p2pnode backup, or save each with p2pnode doc cat", env.Count(n, "attachment"))
+	}
 }
 
 func docForgetCommand(a *app) *cobra.Command {

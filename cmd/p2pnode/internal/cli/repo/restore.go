@@ -96,7 +96,7 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 		a.Note("skipped %s of damaged data", env.Count(r.BadBytes, "byte"))
 	}
 
-	if !o.Key {
+	if !o.Key && !r.SameKey {
 		a.Note("not restored: the private key, which tickets and document roles depend on (use --key, unless the old device is lost)")
 	}
 	if r.Docs > 0 {
