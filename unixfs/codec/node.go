@@ -1,7 +1,9 @@
 package codec
 
 import (
+	"bytes"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -76,6 +78,26 @@ func LeafData(c cid.Cid, encoded []byte) (data []byte, ok bool) {
 	isFile := n.Type == TypeFile || n.Type == TypeRaw
 	sizesAgree := len(n.BlockSizes) == 0 && (!n.HasSize || n.Size == uint64(len(n.Data)))
 	return n.Data, err == nil && isFile && sizesAgree
+}
+
+// DecodeTail reads the fields that follow the data of a file without links, from the last bytes of a dag-pb block of
+// blockSize bytes. ok is false unless exactly one such file, as Encode writes it, has that tail and size.
+func DecodeTail(tail []byte, blockSize int) (n Node, ok bool) {
+	matches := 0
+	for i := range tail {
+		message := slices.Concat(appendUint(nil, fsType, uint64(TypeFile)), tail[i:])
+		read, err := decodeMessage(message)
+		if err != nil || read.Size > block.SizeMax {
+			continue
+		}
+		file := Node{Type: TypeFile, HasSize: true, Size: read.Size, Mode: read.Mode, ModTime: read.ModTime}
+		dataSize := protowire.SizeTag(fsData) + protowire.SizeBytes(int(file.Size))
+		if bytes.Equal(file.message(), message) && sizePB(nil, len(message)+dataSize) == blockSize {
+			n = file
+			matches++
+		}
+	}
+	return n, matches == 1
 }
 
 // Encode returns the bytes of the dag-pb block. It sorts n.Links by name, as
