@@ -53,14 +53,16 @@ type someEntries struct {
 //
 // Deprecated: Other modules cannot name the type of the job. Use [Client.Get].
 func (c *Client) Assemble(ctx context.Context, r Ref, id string, progress func(done, total int64), f func(assemble.Node) error) error {
-	return c.assemble(ctx, r, id, false, progress, f)
+	return c.assemble(ctx, r, id, assemble.Options{}, progress, f)
 }
 
 // assemble opens a job and calls f with it. If ctx has patience, it does both again after a restart of the daemon.
-func (c *Client) assemble(ctx context.Context, r Ref, id string, update bool, progress func(done, total int64), f func(assemble.Node) error) error {
+func (c *Client) assemble(ctx context.Context, r Ref, id string, o assemble.Options, progress func(done, total int64), f func(assemble.Node) error) error {
 	q := r.query()
 	q.Set("id", id)
-	setFlag(q, "update", update) // an older daemon ignores it, and sends no shallow round
+	setFlag(q, "update", o.Update) // an older daemon ignores these, which only save bytes or time
+	setFlag(q, "sparing", o.Sparing)
+	setFlag(q, "eager", o.Eager)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -237,7 +239,7 @@ type assembly struct {
 // assemble keeps a job open until its client hangs up. A timeout is left for a step to report, which knows what it
 // was waiting for.
 func (s *server) assemble(ctx context.Context, r *request) (any, error) {
-	ref, o := r.path(), assemble.Options{Update: r.flag("update")}
+	ref, o := r.path(), assemble.Options{Update: r.flag("update"), Sparing: r.flag("sparing"), Eager: r.flag("eager")}
 	loan, err := s.borrow(r.params)
 	if err != nil {
 		return nil, err
@@ -249,13 +251,14 @@ func (s *server) assemble(ctx context.Context, r *request) (any, error) {
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	job, err := adapter.Of(s.node).AssembleOnto(ctx, ref, o)
+	n, unwatch := s.watched(r)
+	defer unwatch()
+	job, err := adapter.Of(n).AssembleOnto(ctx, ref, o)
 	if err != nil {
 		return nil, err
 	}
 	defer job.Close()
 	defer cancel() // first, since Close waits for a step
-	defer s.fetches.begin(r.text("id"), job.Transfer)()
 
 	// Steps arrive as separate requests, which find the job by this ID.
 	id := rand.Text()

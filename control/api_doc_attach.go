@@ -147,12 +147,13 @@ func (s *server) docCat(ctx context.Context, r *request, w *dataWriter) error {
 }
 
 func (s *server) sendAttachment(ctx context.Context, r *request, w *dataWriter, blob commit.Blob, offset, length int64) error {
-	f, err := s.node.OpenAttachment(ctx, blob)
+	n, unwatch := s.watched(r)
+	defer unwatch()
+	f, err := n.OpenAttachment(ctx, blob)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	defer s.fetches.begin(r.text("id"), f.Progress)()
 	rest := w.setRange(blob.Size, offset, length)
 	if rest == 0 {
 		return nil

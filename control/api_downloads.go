@@ -11,6 +11,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -21,6 +22,9 @@ type Progress struct {
 	Blocks int64  `json:"blocks,omitempty"`
 	Peers  int    `json:"peers"`
 	Phase  string `json:"phase,omitempty"` // the current step, such as "searching" or "waiting"
+	// Received counts the bytes that have come from the network. Arriving is the part of them in unfinished blocks.
+	Received int64 `json:"received,omitempty"`
+	Arriving int64 `json:"arriving,omitempty"`
 	// Pieces and PiecesHere count all leaf blocks of the DAG and the stored ones, once known.
 	Pieces     int `json:"pieces,omitempty"`
 	PiecesHere int `json:"pieces_here,omitempty"`
@@ -148,6 +152,13 @@ func (f *fetches) begin(id string, read func() exchange.Progress) (end func()) {
 	}
 }
 
+// watched returns the node for the one fetch of a request, which can be watched by the request's id until end is called.
+func (s *server) watched(r *request) (_ *node.Node, end func()) {
+	stop := func() {}
+	view := adapter.Of(s.node).Watched(func(read func() exchange.Progress) { stop = s.fetches.begin(r.text("id"), read) })
+	return view, func() { stop() }
+}
+
 func (f *fetches) progress(x *fetch) Progress {
 	f.mu.Lock()
 	read := x.read
@@ -179,7 +190,7 @@ func (s *server) progress(ctx context.Context, r *request) (any, error) {
 }
 
 func progressOf(p exchange.Progress) Progress {
-	told := Progress{Bytes: p.Bytes, Blocks: p.Blocks, Peers: p.Peers, Phase: p.Phase,
+	told := Progress{Bytes: p.Bytes, Blocks: p.Blocks, Peers: p.Peers, Phase: p.Phase, Received: p.Bytes + p.Arriving, Arriving: p.Arriving,
 		Pieces: p.Leaves, PiecesHere: p.LeavesHere, PiecesAsked: p.Asked}
 	for _, f := range p.Sources[:min(len(p.Sources), sourcesMax)] {
 		told.Sources = append(told.Sources, Source{Peer: f.Peer.String(), Bytes: f.Bytes, PiecesAsked: f.Asked, Rate: f.Rate})

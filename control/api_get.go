@@ -119,12 +119,13 @@ func (s *server) get(ctx context.Context, r *request, w *dataWriter) error {
 	if r.err != nil {
 		return r.err
 	}
-	tree, err := s.node.Get(ctx, ref)
+	n, unwatch := s.watched(r)
+	defer unwatch()
+	tree, err := n.Get(ctx, ref)
 	if err != nil {
 		return err
 	}
 	defer tree.Close()
-	defer s.fetches.begin(r.text("id"), tree.Progress)()
 
 	// Read the root before the header is sent, so that a failure to find it is still an HTTP status.
 	e, err := tree.Next()
@@ -188,17 +189,13 @@ func (s *server) cat(ctx context.Context, r *request, w *dataWriter) error {
 		return r.err
 	}
 
-	// For a range, OpenParts fetches only the parts that are read.
-	open := s.openWhole
-	if offset > 0 || length >= 0 {
-		open = s.node.OpenParts
-	}
-	f, err := open(ctx, ref)
+	n, unwatch := s.watched(r)
+	defer unwatch()
+	f, err := openRange(ctx, n, ref, offset, length)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	defer s.fetches.begin(r.text("id"), f.Progress)()
 
 	rest := w.setRange(f.Size(), offset, length)
 	if rest == 0 {
@@ -223,9 +220,12 @@ func (s *server) cat(ctx context.Context, r *request, w *dataWriter) error {
 // without them, since it fetches further ahead into the repo.
 const catAheadSize = 8 << 20
 
-// openWhole opens a file that is read from start to end.
-func (s *server) openWhole(ctx context.Context, ref unixfs.Path) (*node.File, error) {
-	f, err := s.node.OpenFile(ctx, ref)
+// openRange opens a file for cat. Of a range, only the parts that are read are fetched.
+func openRange(ctx context.Context, n *node.Node, ref unixfs.Path, offset, length int64) (*node.File, error) {
+	if offset > 0 || length >= 0 {
+		return n.OpenParts(ctx, ref)
+	}
+	f, err := n.OpenFile(ctx, ref)
 	if err != nil {
 		return nil, err
 	}

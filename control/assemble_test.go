@@ -76,7 +76,7 @@ func TestAssembledLeavesArePassedOn(t *testing.T) {
 	}
 	c, out := control.Local(control.New(middle, control.Options{})), filepath.Join(t.TempDir(), "film")
 	defer c.Close()
-	must.Succeed(t, assemble.Of(c)(ctx, control.Ref{Ref: link.Cid.String()}, "", false, func(_, _ int64) {}, func(job assemble.Node) error {
+	must.Succeed(t, assemble.Of(c)(ctx, control.Ref{Ref: link.Cid.String()}, "", assemble.Options{}, func(_, _ int64) {}, func(job assemble.Node) error {
 		round, err := job.Plan(ctx)
 		must.Succeed(t, err)
 		_, err = extract.Assemble(ctx, out, beforeCommit{job, func() {

@@ -22,17 +22,8 @@ func (n adapterAPI) Assemble(ctx context.Context, path unixfs.Path) (*assemble.J
 func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemble.Options) (*assemble.Job, error) {
 	ctx, r := n.read(ctx)
 	s := r.session
-
-	// An update has most inner nodes already, so its job decides what to fetch. Otherwise the fetch of the DAG is
-	// announced here.
-	link, err := unixfs.Link{}, checkPath(s.denied, path)
-	switch {
-	case err != nil:
-	case o.Update:
-		link, err = unixfs.Resolve(ctx, s, path)
-	default:
-		link, err = s.resolve(ctx, path, exchange.FetchOptions{OnDemand: true})
-	}
+	describe := n.describer(s)
+	link, described, err := s.resolveJob(ctx, path, o, describe)
 	if err != nil {
 		return nil, r.abandon(err)
 	}
@@ -44,7 +35,7 @@ func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemb
 
 	return n.assemblies.Open(link.Cid, assemble.Source{
 		Options: o, Life: n.life, Files: n.files, Store: n.access.Guard(n.store), Session: s, Flush: s.flush, Transfer: s.Progress,
-		Await: s.await,
+		Await: s.await, AwaitNodes: s.awaitNodes, Describe: describe, Described: described,
 		Clone: func(dst *os.File, offset int64, b block.Block) bool {
 			return n.disk != nil && n.disk.Clone(dst, offset, b)
 		},
@@ -60,4 +51,29 @@ func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemb
 			r.close()
 		},
 	}), nil
+}
+
+// resolveJob finds the root of a job. described has that root if it is a file whose only block was not fetched.
+func (s *Session) resolveJob(ctx context.Context, path unixfs.Path, o assemble.Options, describe unixfs.Describer) (root unixfs.Link, described *unixfs.Link, err error) {
+	if err := checkPath(s.denied, path); err != nil {
+		return unixfs.Link{}, nil, err
+	}
+	if o.Sparing {
+		c, err := unixfs.Follow(ctx, s, path)
+		if err != nil {
+			return unixfs.Link{}, nil, err
+		}
+		if file, ok := describe(ctx, []unixfs.Link{{Cid: c}})[c]; ok {
+			return file, &file, nil
+		}
+	}
+
+	// An update has most inner nodes already, so its job decides what to fetch. Otherwise the fetch of the DAG is
+	// announced here.
+	if o.Update {
+		root, err = unixfs.Resolve(ctx, s, path)
+	} else {
+		root, err = s.resolve(ctx, path, exchange.FetchOptions{OnDemand: true, Eager: o.Eager})
+	}
+	return root, nil, err
 }

@@ -104,6 +104,9 @@ func (n *Node) OpenAttachment(ctx context.Context, b commit.Blob) (*Attachment, 
 	a := &Attachment{r: r, session: n.attachments.NewSession(ctx, b.Root)}
 	r.onClose(a.session.Finish)
 	r.onClose(n.store.Hold(b.Root))
+	if n.watch != nil {
+		n.watch(a.Progress)
+	}
 	if err := a.open(ctx, b); err != nil {
 		return nil, r.abandon(fmt.Errorf("open attachment %s: %w", b.Root, err))
 	}

@@ -47,6 +47,7 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	router := internet.Router{DHT: n.dht, Side: n.internet}
 	detach := n.holders.Attach(holders.Network{Host: n.host, Router: router, Exchange: n.exchange, Internet: n.internet, Paused: n.gate.Paused})
 	n.closers = append(n.closers, func() error { detach(); return nil })
+	n.serveEndings()
 	n.background("exchange", n.exchange.Run)
 	return nil
 }

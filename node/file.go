@@ -24,11 +24,25 @@ type reading struct {
 	writer  func(io.Writer) io.Writer // makes a writer obey the session's context
 }
 
+// A watcher is given the function that reports the progress of a reading.
+type watcher = func(progress func() exchange.Progress)
+
+// Watched returns a view of the node that calls watch as soon as it begins to open a file, tree, job or attachment.
+// Opening fetches the first block, which may be all there is.
+func (n adapterAPI) Watched(watch watcher) *Node {
+	view := n.newView()
+	view.watch = watch
+	return view
+}
+
 // read begins a reading. The returned context is that of its session.
 func (n *Node) read(ctx context.Context) (context.Context, reading) {
 	h := &handle{node: n.life}
 	ctx, h.release = h.bind(ctx)
 	session := n.Session(ctx)
+	if n.watch != nil {
+		n.watch(session.Progress)
+	}
 	files := n.fileOptions()
 	if !session.public { // its Get reads the bytes itself
 		files.Borrow = session.borrow

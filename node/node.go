@@ -36,6 +36,7 @@ type Node struct {
 	// Public copies the struct, so all state that changes after Open lies behind pointers.
 	public    bool
 	pinChoice adapter.PinChoice
+	watch     watcher // see Watched; or nil
 	adapterHandle
 
 	life   *lifetime.Lifetime // nil in a zero Node

@@ -289,7 +289,7 @@ func (n *Node) List(ctx context.Context, path unixfs.Path) iter.Seq2[unixfs.Link
 			return
 		}
 		defer s.Hold(link.Cid)()
-		n.permitted(path, unixfs.List(ctx, s, link.Cid))(yield)
+		n.permitted(path, unixfs.ListDescribed(ctx, s, link.Cid, n.describer(s)))(yield)
 	})
 }
 

@@ -120,6 +120,11 @@ type Source struct {
 	Session block.Getter
 	// Await is Session.Get without the bytes.
 	Await func(context.Context, cid.Cid) error
+	// AwaitNodes returns when Store has the inner nodes that Session is fetching together, if any.
+	AwaitNodes func(context.Context)
+	// Describe serves a Sparing job. Described is its result for the root, or nil.
+	Describe  unixfs.Describer
+	Described *unixfs.Link
 	// Clone is that of the node's disk.Store.
 	Clone func(dst *os.File, offset int64, b block.Block) bool
 	// FetchNodes makes the Session of an Update fetch all inner nodes, and ask the swarm for the leaves.
@@ -158,14 +163,16 @@ type Job struct {
 	private   *inplace.Store // the leaves of private offers
 	withholds atomic.Bool    // it has some
 
-	calls   sync.Mutex // held by each method; guards the following fields
-	rounds  int
-	zeros   map[int64][]cid.Cid // the leaves of so many zeros
-	byPath  map[string]*file
-	files   []*file // by ID, from 1
-	tree    []*file // every entry, in depth-first order; nil before the final round
-	outcome Outcome
-	closed  bool
+	calls     sync.Mutex // held by each method; guards the following fields
+	rounds    int
+	awaited   int                 // the last round that has called AwaitNodes
+	described int                 // how many of files have had their turn with Describe
+	zeros     map[int64][]cid.Cid // the leaves of so many zeros
+	byPath    map[string]*file
+	files     []*file // by ID, from 1
+	tree      []*file // every entry, in depth-first order; nil before the final round
+	outcome   Outcome
+	closed    bool
 
 	suggested     map[cid.Cid]block.Block
 	suggestedSize int             // bytes

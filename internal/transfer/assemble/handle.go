@@ -2,9 +2,9 @@ package assemble
 
 import "context"
 
-// A Func calls f with a job for the content at ref. update sets the job's Options.Update. The other parameters are
+// A Func calls f with a job for the content at ref. Only the flags of o reach the job. The other parameters are
 // those of control.Client.Assemble.
-type Func[Ref any] func(ctx context.Context, ref Ref, id string, update bool, progress func(done, total int64), f func(Node) error) error
+type Func[Ref any] func(ctx context.Context, ref Ref, id string, o Options, progress func(done, total int64), f func(Node) error) error
 
 // A Handle, embedded in a public type, offers a Func to this module without adding a public name.
 type Handle[Ref any] struct{ run Func[Ref] }

@@ -3,6 +3,7 @@ package assemble
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"sync/atomic"
 
@@ -16,7 +17,8 @@ import (
 
 // A small dag-pb entry may be a folder, or a whole file in one block, as with CIDv0 or a recorded mode. Fetching it
 // to find out would put that file into the repo, and ignore an older copy. So a round names it as a file, unread.
-// The next round reads it, after the client has had the chance to offer files for it.
+// The next round reads it, after the client has had the chance to offer files for it. A swarm sends all folders at
+// once, so a round waits for those first. Without one, each level of small folders takes a round.
 
 const (
 	// roundsMax bounds the rounds, each of which walks the tree. The last one reads every entry.
@@ -79,9 +81,14 @@ func (j *Job) Plan(ctx context.Context) (r Round, err error) {
 			return err
 		}
 
-		// This round reads the guesses. Those that were given a part must be fetched, and many are worth a swarm.
+		described := j.describeGuesses(ctx)
+
+		// This round reads the other guesses. Those that were given a part must be fetched, and many are worth a swarm.
+		// So is a deep change in a sparing job, whose last round would fetch files.
 		needsNoFetch := func(f *file) bool { return !f.Guess || f.same || f.part == nil }
-		if j.src.Update && len(slices.DeleteFunc(slices.Clone(j.files), needsNoFetch)) > singlesMax {
+		isWide := len(slices.DeleteFunc(slices.Clone(j.files), needsNoFetch)) > singlesMax
+		isDeep := j.src.Sparing && j.rounds == roundsMax-1
+		if j.src.Update && (isWide || isDeep) {
 			j.src.FetchNodes()
 		}
 
@@ -94,16 +101,52 @@ func (j *Job) Plan(ctx context.Context) (r Round, err error) {
 				r, err = j.walk(ctx)
 			}
 		}
+		r.Files = append(r.Files, described...)
 		return err
 	})
 	r.Withholds, r.Copies = true, true
 	return r, err
 }
 
+// describeGuesses settles the last round's guesses that a sparing job would fetch only to read them, and returns them.
+func (j *Job) describeGuesses(ctx context.Context) (entries []Entry) {
+	if !j.src.Sparing {
+		return nil
+	}
+	guesses := slices.DeleteFunc(slices.Clone(j.files[j.described:]), func(f *file) bool { return !f.Guess || f.part != nil || j.has(ctx, f.Cid) })
+	j.described = len(j.files)
+	var links []unixfs.Link
+	for _, f := range guesses {
+		links = append(links, unixfs.Link{Cid: f.Cid, Tsize: f.extents[0].tsize})
+	}
+	found := j.src.Describe(ctx, links)
+
+	j.writing.Lock()
+	defer j.writing.Unlock()
+	for _, f := range guesses {
+		if l, ok := found[f.Cid]; ok {
+			e := entryOf(&unixfs.Entry{Path: string(f.Path), Link: l})
+			e.ID = f.ID
+			f.Entry, f.extents[0].size = e, e.Size
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+// outline yields the pieces of the tree.
+func (j *Job) outline(ctx context.Context) iter.Seq2[unixfs.Piece, error] {
+	if l := j.src.Described; l != nil {
+		only := unixfs.Piece{Entry: &unixfs.Entry{Link: *l}, Cid: l.Cid, Tsize: l.Tsize, Size: l.Size}
+		return func(yield func(unixfs.Piece, error) bool) { yield(only, nil) }
+	}
+	return unixfs.Outline(ctx, reader{j}, j.root, func(e unixfs.Entry) bool { return j.skips(ctx, e) })
+}
+
 // walk makes a round from one pass over the tree.
 func (j *Job) walk(ctx context.Context) (Round, error) {
 	p := planner{job: j, round: Round{Cid: j.root, Final: true}, budget: planSizeMax}
-	for piece, err := range unixfs.Outline(ctx, reader{j}, j.root, func(e unixfs.Entry) bool { return j.skips(ctx, e) }) {
+	for piece, err := range j.outline(ctx) {
 		if err == nil {
 			err = p.add(piece)
 		}
@@ -130,6 +173,10 @@ func (j *Job) skips(ctx context.Context, e unixfs.Entry) bool {
 		return false
 	}
 	mayBeOneBlock := e.Cid.Type() == cid.DagProtobuf && e.Tsize > 0 && e.Tsize <= block.SizeMax
+	if mayBeOneBlock && j.awaited < j.rounds && !j.has(ctx, e.Cid) {
+		j.awaited = j.rounds
+		j.src.AwaitNodes(ctx)
+	}
 	return mayBeOneBlock && !j.has(ctx, e.Cid)
 }
 

@@ -71,12 +71,13 @@ func downloadRoot(t *testing.T, remote blockstore.Store, root cid.Cid) *download
 	d := &download{t: t, dir: t.TempDir(), remote: remote, repo: repo, files: files}
 	d.Job = d.jobs.Open(root, assemble.Source{
 		Life: new(lifetime.Lifetime), Files: files, Store: files, Session: d,
-		Await:    func(ctx context.Context, c cid.Cid) error { _, err := d.Get(ctx, c); return err },
-		Clone:    func(*os.File, int64, block.Block) bool { return false },
-		FetchAll: func() {},
-		Flush:    func(context.Context) error { return nil },
-		Announce: func(context.Context, ...cid.Cid) {},
-		End:      func(o assemble.Outcome) { d.ends = append(d.ends, o) },
+		Await:      func(ctx context.Context, c cid.Cid) error { _, err := d.Get(ctx, c); return err },
+		AwaitNodes: func(context.Context) {},
+		Clone:      func(*os.File, int64, block.Block) bool { return false },
+		FetchAll:   func() {},
+		Flush:      func(context.Context) error { return nil },
+		Announce:   func(context.Context, ...cid.Cid) {},
+		End:        func(o assemble.Outcome) { d.ends = append(d.ends, o) },
 	})
 	t.Cleanup(func() { must.Succeed(t, d.Close()) })
 	return d

@@ -30,6 +30,11 @@ const (
 type Options struct {
 	// Update: most inner nodes are in the repo, or will be suggested. Without Has, the first round is Shallow.
 	Update bool
+	// Sparing: the client may do without any file. Peers are asked to describe one, before it is fetched to be read.
+	Sparing bool
+	// Eager: the client has no leaf and wants all. The first ones follow the inner nodes unrequested, which saves a round
+	// trip, but may put them into the repo.
+	Eager bool
 	// Has, unless nil, reports whether the client has an entry and all below it. Such an entry is Held. The references
 	// into the client's files are saved, since later jobs will not see them.
 	Has func(path string, c cid.Cid) bool
@@ -46,6 +51,9 @@ func (o Options) omits(path string) bool { return o.Omits != nil && o.Omits(path
 
 // glance returns the Shallow round of a folder. For any other root it returns an ordinary round.
 func (j *Job) glance(ctx context.Context) (Round, error) {
+	if j.src.Described != nil {
+		return j.walk(ctx)
+	}
 	root, err := unixfs.Resolve(ctx, j.src.Session, unixfs.Path{Root: j.root})
 	if err != nil || root.Type != unixfs.TypeDir {
 		return j.walk(ctx)

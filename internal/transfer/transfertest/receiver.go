@@ -55,9 +55,10 @@ func (r *Receiver) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 // Start opens a job.
 func (r *Receiver) Start(root cid.Cid, o assemble.Options) *assemble.Job {
 	return r.jobs.Open(root, assemble.Source{Options: o, Life: new(lifetime.Lifetime), Files: r.Files, Store: r.Files, Session: r, FetchNodes: func() {},
-		Await:    func(ctx context.Context, c cid.Cid) error { _, err := r.Get(ctx, c); return err },
-		Clone:    func(*os.File, int64, block.Block) bool { return false },
-		FetchAll: func() {}, Flush: func(context.Context) error { return nil }, Announce: func(context.Context, ...cid.Cid) {}, End: func(assemble.Outcome) {}})
+		Await:      func(ctx context.Context, c cid.Cid) error { _, err := r.Get(ctx, c); return err },
+		AwaitNodes: func(context.Context) {},
+		Clone:      func(*os.File, int64, block.Block) bool { return false },
+		FetchAll:   func() {}, Flush: func(context.Context) error { return nil }, Announce: func(context.Context, ...cid.Cid) {}, End: func(assemble.Outcome) {}})
 }
 
 // Open starts a job, and plans its first round.

@@ -51,6 +51,8 @@ type Progress interface {
 	Expect(total int64)
 	// Watch displays the peers of the fetch that is given id.
 	Watch(ctx context.Context) (id string, stop func())
+	// Report displays a report of the node, for a fetch that cannot be watched.
+	Report(control.Progress)
 	End()
 }
 

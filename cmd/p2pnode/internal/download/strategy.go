@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
@@ -74,7 +75,7 @@ func (d *download) byJob(ctx context.Context, inPlace bool) (done extract.Result
 	defer unwatch()
 
 	// The function is called again if the daemon restarts.
-	err = assemble.Of(d.Client)(ctx, d.ref(), id, extract.HasOlder(d.Out), d.meter.Show, func(node assemble.Node) error {
+	err = assemble.Of(d.Client)(ctx, d.ref(), id, d.jobOptions(), d.meter.Show, func(node assemble.Node) error {
 		first, err := node.Plan(ctx)
 		if err != nil {
 			return err
@@ -88,6 +89,18 @@ func (d *download) byJob(ctx context.Context, inPlace bool) (done extract.Result
 		d.meter.Show(done.Bytes, done.Bytes)
 	}
 	return done, err
+}
+
+// jobOptions tells the node which blocks it may not need.
+func (d *download) jobOptions() assemble.Options {
+	hasOlder := extract.HasOlder(d.Out)
+	// Inner nodes come from the repo, or are rebuilt from the files of an earlier download.
+	mayHaveNodes := !d.Temporary || len(d.History) > 0
+	o := assemble.Options{Update: hasOlder && mayHaveNodes, Sparing: d.DryRun || (d.NoReplace && hasOlder)}
+	if d.Temporary && !d.DryRun && !hasOlder {
+		o.Eager = len(extract.StagesIn(d.Out))+len(extract.StagesIn(filepath.Dir(d.Out))) == 0
+	}
+	return o
 }
 
 // options returns the request's options for one attempt.

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
+	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
@@ -208,11 +209,15 @@ func (f *Follower) applyWithRoom(ctx context.Context, v node.Version) (extract.R
 
 // apply has the mirror fetch and write v once. It returns errSuperseded if supervise has abandoned the download.
 func (f *Follower) apply(ctx context.Context, v node.Version) (extract.Result, error) {
-	show := func(_, _ int64) {}
+	show := func(*assemble.Job) {}
 	if f.StartMeter != nil {
 		meter := f.StartMeter()
 		defer meter.End()
-		show = meter.Show
+		show = func(job *assemble.Job) {
+			p := job.Transfer()
+			meter.Show(job.Progress())
+			meter.Report(control.Progress{Received: p.Bytes + p.Arriving, Arriving: p.Arriving, Peers: p.Peers, Phase: p.Phase})
+		}
 	}
 
 	var running sync.WaitGroup
@@ -239,12 +244,12 @@ func (f *Follower) apply(ctx context.Context, v node.Version) (extract.Result, e
 
 // supervise shows the progress of a job until ctx ends. It returns errSuperseded if no peer offers the missing blocks
 // while a newer version waits. Its patience doubles each time, so that a slow network still completes a version.
-func (f *Follower) supervise(ctx context.Context, job *assemble.Job, show func(done, total int64)) error {
+func (f *Follower) supervise(ctx context.Context, job *assemble.Job, show func(*assemble.Job)) error {
 	patience := backoff.Delay(stallTimeMin, retryPauseMax, f.skipped)
 	moved := time.Now()
 	var blocks int64
 	for backoff.Sleep(ctx, meterPeriod) {
-		show(job.Progress())
+		show(job)
 		now := job.Transfer()
 		if now.Blocks != blocks || now.Wants == 0 || now.Phase == "fetching" {
 			moved = time.Now()
@@ -254,6 +259,6 @@ func (f *Follower) supervise(ctx context.Context, job *assemble.Job, show func(d
 			return errSuperseded
 		}
 	}
-	show(job.Progress())
+	show(job)
 	return nil
 }

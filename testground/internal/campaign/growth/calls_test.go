@@ -137,7 +137,7 @@ func (w *world) addInPlace(ctx context.Context) error {
 // getInPlace downloads $remote.
 func (w *world) getInPlace(ctx context.Context) error {
 	ref := w.vars["remote"]
-	return assemble.Of(w.peers["self"].client)(ctx, control.Ref{Ref: ref}, "", false, func(_, _ int64) {}, func(n assemble.Node) error {
+	return assemble.Of(w.peers["self"].client)(ctx, control.Ref{Ref: ref}, "", assemble.Options{}, func(_, _ int64) {}, func(n assemble.Node) error {
 		round, err := n.Plan(ctx)
 		if err == nil {
 			_, err = extract.Assemble(ctx, filepath.Join(w.dir, ref), n, round, extract.Options{Record: extract.Record{Ref: ref, InPlace: true}})

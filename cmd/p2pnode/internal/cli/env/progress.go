@@ -1,6 +1,7 @@
 package env
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -35,6 +36,8 @@ type Meter struct {
 	Total   atomic.Int64 // 0: unknown
 	peers   atomic.Int64 // -1: the node has reported no count
 	told    atomic.Pointer[control.Progress]
+	speed   speedometer // of the received bytes
+	ended   atomic.Bool
 	Shown   bool
 	waiting *waiting // may be nil
 
@@ -91,17 +94,48 @@ func (m *Meter) Write(p []byte) (int, error) {
 // Set displays the node's report.
 func (m *Meter) Set(p control.Progress) {
 	m.Bytes.Store(p.Bytes)
-	m.setDetails(p)
+	m.Report(p)
 }
 
-// setDetails stores the node's report except for its byte count.
-func (m *Meter) setDetails(p control.Progress) {
+// Report displays the node's report except for its count of finished bytes.
+func (m *Meter) Report(p control.Progress) {
+	p.Received = cmp.Or(p.Received, sentBySources(&p)) // an older daemon tells only those
+	if m.told.Load() == nil {
+		m.speed.note(sample{at: m.start})
+	}
+	m.speed.note(sample{time.Now(), p.Received})
 	m.peers.Store(int64(p.Peers))
 	m.told.Store(&p)
 }
 
 // End removes the display. It may be called more than once.
-func (m *Meter) End() { m.stopOnce.Do(m.stop) }
+func (m *Meter) End() {
+	m.ended.Store(true)
+	m.stopOnce.Do(m.stop)
+}
+
+// done returns the bytes to show. During a fetch they include those that have arrived and cannot be written yet, because
+// their block is unfinished or an earlier one is missing.
+func (m *Meter) done() int64 {
+	written, total, p := m.Bytes.Load(), m.Total.Load(), m.told.Load()
+	if p == nil || m.ended.Load() {
+		return written
+	}
+	arrived := max(written+p.Arriving, p.Received)
+	if total > 0 {
+		return min(arrived, total)
+	}
+	return arrived
+}
+
+// rate returns bytes per second. That of a fetch counts only the bytes that travel.
+func (m *Meter) rate() float64 {
+	from, bytes := sample{at: m.start}, m.Bytes.Load()
+	if p := m.told.Load(); p != nil {
+		from, bytes = m.speed.since(), p.Received
+	}
+	return float64(bytes-from.bytes) / max(time.Since(from.at), time.Millisecond).Seconds()
+}
 
 // plain shows the progress as a new line at intervals, for output that cannot be redrawn, such as a log. It sets
 // m.stop, which prints a last line.
@@ -147,7 +181,7 @@ func (m *Meter) bar(w io.Writer) {
 			select {
 			case <-tick.C:
 				b.SetTotal(m.Total.Load(), false)
-				b.SetCurrent(m.Bytes.Load())
+				b.SetCurrent(m.done())
 			case <-done:
 				return
 			}
@@ -165,7 +199,7 @@ func (m *Meter) bar(w io.Writer) {
 // text returns the progress line: bytes, total, rate, time left, peers, and requested pieces. While the transfer waits
 // for a lost sender or daemon, the line says that after the bytes.
 func (m *Meter) text() string {
-	bytes, total := m.Bytes.Load(), m.Total.Load()
+	bytes, total := m.done(), m.Total.Load()
 	parts := []string{Size(bytes)}
 	if total > 0 {
 		parts[0] += " of " + Size(total)
@@ -176,8 +210,7 @@ func (m *Meter) text() string {
 		}
 	}
 
-	seconds := time.Since(m.start).Seconds()
-	if rate := float64(bytes) / seconds; rate > 0 && seconds > 0 {
+	if rate := m.rate(); rate >= 1 {
 		parts = append(parts, Size(int64(rate))+"/s")
 		if total > bytes {
 			left := time.Duration(float64(total-bytes) / rate * float64(time.Second))
@@ -210,10 +243,7 @@ func sourcesText(p *control.Progress) string {
 	if p == nil || len(p.Sources) < 2 {
 		return ""
 	}
-	sum := int64(0)
-	for _, f := range p.Sources {
-		sum += f.Bytes
-	}
+	sum := sentBySources(p)
 	var parts []string
 	for _, f := range p.Sources[:min(len(p.Sources), sourcesShown)] {
 		if f.Bytes > 0 {
@@ -224,6 +254,13 @@ func sourcesText(p *control.Progress) string {
 		return ""
 	}
 	return " (" + strings.Join(parts, ", ") + ")"
+}
+
+func sentBySources(p *control.Progress) (sum int64) {
+	for _, f := range p.Sources {
+		sum += f.Bytes
+	}
+	return sum
 }
 
 // CopySize is the buffer of a copy, in bytes.
@@ -264,7 +301,7 @@ func Watch(ctx context.Context, b *Backend, m *Meter) (id string, stop func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = b.Watch(ctx, id, func(p control.Progress) { m.setDetails(p) })
+		_ = b.Watch(ctx, id, m.Report)
 	}()
 	return id, func() {
 		cancel()

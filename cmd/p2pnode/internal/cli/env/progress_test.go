@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/p2pnode/p2pnode/control"
@@ -25,6 +26,21 @@ func TestMeterText(t *testing.T) {
 	if got, want := m.text(), "0 B of 300 MiB, 1 peer"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
+}
+
+// An update reads its older copy for a minute, and then receives half a block.
+func TestMeterCountsWhatTravels(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := new(Env).StartMeter("get")
+		m.For(nil).Show(6<<20, 7<<20)
+		time.Sleep(time.Minute)
+		m.Report(control.Progress{Peers: 1})
+		time.Sleep(4 * time.Second)
+		m.Report(control.Progress{Peers: 1, Received: 512 << 10, Arriving: 512 << 10})
+		if got, want := m.text(), "6.5 MiB of 7.0 MiB, 128 KiB/s, 4s left, 1 peer"; got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	})
 }
 
 // What is fetched as a whole has pieces, and those who send them are named.
