@@ -20,8 +20,12 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/bench/lines"
 )
 
-// barsMax is how many times its bar a download may take before it counts as failed.
-const barsMax = 3
+const (
+	// curlTimeMax ends a cell in which TCP's retransmissions keep falling into the outages.
+	curlTimeMax = 5 * time.Minute
+	// overtime is how long a download may exceed its bar before it counts as failed.
+	overtime = time.Minute
+)
 
 // lineRow is the outcome of a cell of the matrix.
 type lineRow struct {
@@ -69,6 +73,8 @@ func (v *versus) overLines(ctx context.Context) error {
 		return nil
 	}
 
+	// Cells with outages take longest, and so begin first.
+	slices.SortStableFunc(v.cells, func(a, b int) int { return cmp.Compare(lines.Draw(b).Outages.Down, lines.Draw(a).Outages.Down) })
 	rows := make([]lineRow, len(v.cells))
 	cells, ctx := errgroup.WithContext(ctx)
 	cells.SetLimit(v.together)
@@ -86,6 +92,7 @@ func (v *versus) overLines(ctx context.Context) error {
 		return nil
 	}
 
+	slices.SortFunc(rows, func(a, b lineRow) int { return a.cell.Seed - b.cell.Seed })
 	v.table.lines = slices.DeleteFunc(rows, func(r lineRow) bool { return r.cell == lines.Cell{} })
 	v.table.note("Lines: one run of each, by ticket and without a repo, from the receiver's command to its end. The bytes are those of the packets that reach the receiver. curl has a second line of the same kind, with cubic, and gets a folder as a tar. `-run lines -cells SEED` repeats a cell.")
 	return err
@@ -106,12 +113,14 @@ func (v *versus) overLine(ctx context.Context, cell lines.Cell) (lineRow, error)
 
 	// curl's time decides how long p2pnode is waited for.
 	r := lineRow{cell: cell}
-	patient, giveUp := context.WithTimeout(ctx, stepMax)
+	patient, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 	var ours sync.WaitGroup
 	ours.Go(func() { r.ours, r.oursErr = t.onLine(patient, t.byTicket) })
-	r.curl, r.curlErr = t.onLine(patient, t.byCurl)
-	limit := time.AfterFunc(max(barsMax*cell.Bar(r.curl).Time-r.curl.Time, time.Minute), giveUp)
+	limited, cancel := context.WithTimeout(ctx, curlTimeMax)
+	defer cancel()
+	r.curl, r.curlErr = t.onLine(limited, t.byCurl)
+	limit := time.AfterFunc(cell.Bar(r.curl).Time-r.curl.Time+overtime, giveUp)
 	defer limit.Stop()
 	ours.Wait()
 

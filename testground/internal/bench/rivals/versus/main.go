@@ -123,7 +123,7 @@ func run(ctx context.Context, args []string) error {
 	flags.TextVar(&v.rows, "rows", regexp.MustCompile(""), "`regexp` that selects the rows of links, lines, neighbour and gateway")
 	flags.StringVar(&v.rivals, "rivals", "bbr,croc,kubo,syncthing", "rivals on links")
 	cells := flags.String("cells", "1-60", "`seeds` of the cells of lines, such as 7 or 1-20,33")
-	flags.IntVar(&v.together, "together", 6, "number of cells of lines that run at once")
+	flags.IntVar(&v.together, "together", 8, "number of cells of lines that run at once")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
