@@ -264,14 +264,14 @@ func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.Fetc
 	if err := checkPath(s.denied, path); err != nil {
 		return unixfs.Link{}, err
 	}
-	if len(path.Segments) == 0 {
-		s.FetchDAG(path.Root, o)
+
+	// The first block may be a whole file, and resumes after a lost connection only as part of a DAG.
+	root, err := unixfs.Follow(ctx, s, path)
+	if err != nil {
+		return unixfs.Link{}, err
 	}
-	link, err := unixfs.Resolve(ctx, s, path)
-	if err == nil && len(path.Segments) > 0 {
-		s.FetchDAG(link.Cid, o)
-	}
-	return link, err
+	s.FetchDAG(root, o)
+	return unixfs.Resolve(ctx, s, path)
 }
 
 // List yields the entries of the directory at path, or the one entry of a file, but none that is denied. The

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
@@ -96,6 +98,10 @@ func (d *download) jobOptions() assemble.Options {
 	hasOlder := extract.HasOlder(d.Out)
 	// Inner nodes come from the repo, or are rebuilt from the files of an earlier download.
 	mayHaveNodes := !d.Temporary || len(d.History) > 0
+	if info, err := os.Stat(d.Out); err == nil && !info.IsDir() && info.Size() <= block.SizeMax {
+		mayHaveNodes = false // an update would fetch the file's only block by CID, which cannot resume
+	}
+
 	o := assemble.Options{Update: hasOlder && mayHaveNodes, Sparing: d.DryRun || (d.NoReplace && hasOlder)}
 	if d.Temporary && !d.DryRun && !hasOlder {
 		o.Eager = len(extract.StagesIn(d.Out))+len(extract.StagesIn(filepath.Dir(d.Out))) == 0

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -144,6 +145,23 @@ func TestProgressMovesWithinTheOnlyBlock(t *testing.T) {
 		})
 		if !halfway {
 			t.Error("no report has shown a part of the file and its peer")
+		}
+	})
+}
+
+func TestAFileAtAPathKeepsWhatHasArrived(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := Cell{Rate: 128e3, RTT: 100 * time.Millisecond, Load: OneFile, Size: 400e3}
+		files, name := dated(c)
+		w := overTCP(t, c)
+		r := w.share(w.addNode(), fstest.MapFS{"folder/photo": files[name]}, "folder")
+		r.root.Segments = []string{"photo"}
+		time.AfterFunc(20*time.Second, func() {
+			w.net.SetCut(0, 1, fabric.Drop)
+			w.setDown(false)
+		})
+		if cost := w.measure(r.cat); cost.Bytes > int64(c.Size)*5/4 {
+			t.Errorf("%d bytes have arrived", cost.Bytes)
 		}
 	})
 }

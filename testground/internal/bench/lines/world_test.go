@@ -36,7 +36,7 @@ type nic interface {
 	Traffic() fabric.Traffic
 }
 
-// world is a cell's line in virtual time. Its first host is the sender, and the others are receivers.
+// world is a cell's line in virtual time. Its first host is the sender, and the others are receivers, which reach only it.
 type world struct {
 	*testing.T
 	cell Cell
@@ -65,9 +65,12 @@ func overQUIC(t *testing.T, c Cell) *world {
 
 func (w *world) addHost() (listen string, options []libp2p.Option) {
 	addr := netip.AddrFrom4([4]byte{20, byte(len(w.nics)), 0, 1})
-	line, group := fabric.Line{}, 1
-	if len(w.nics) == 0 {
-		line, group = fabric.Line{Up: w.cell.Rate, Down: w.cell.Back, Queue: w.cell.Queue}, 0
+	line, group := fabric.Line{}, len(w.nics)
+	if group == 0 {
+		line = fabric.Line{Up: w.cell.Rate, Down: w.cell.Back, Queue: w.cell.Queue}
+	}
+	for other := 1; other < group; other++ {
+		w.net.SetCut(other, group, fabric.Hold)
 	}
 	n := w.newNIC(addr, line)
 	n.SetGroup(group)
@@ -96,6 +99,16 @@ func (w *world) received() (size int64) {
 	return size
 }
 
+func (w *world) setDown(down bool) {
+	cut := fabric.Open
+	if down {
+		cut = fabric.Hold
+	}
+	for group := 1; group < len(w.nics); group++ {
+		w.net.SetCut(0, group, cut)
+	}
+}
+
 type download func(context.Context) error
 
 // measure runs downloads at once, through the cell's outages.
@@ -104,8 +117,7 @@ func (w *world) measure(downloads ...download) Cost {
 	running, ctx := errgroup.WithContext(node.WithWait(w.Context(), 5*time.Minute))
 	var outages sync.WaitGroup
 	defer outages.Wait()
-	cuts := map[bool]fabric.Cut{false: fabric.Open, true: fabric.Hold}
-	outages.Go(func() { w.cell.Outages.Run(ctx, func(down bool) { w.net.SetCut(0, 1, cuts[down]) }) })
+	outages.Go(func() { w.cell.Outages.Run(ctx, w.setDown) })
 
 	began, before := time.Now(), w.received()
 	for _, d := range downloads {
