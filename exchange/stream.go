@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -45,10 +46,12 @@ type streamPool struct {
 	// ordered makes a write fail if the stream of earlier writes has broken: it means nothing
 	// without them.
 	ordered bool
-	size    int64               // streams at most
-	slots   *semaphore.Weighted // one for each stream
-	link    *semaphore.Weighted // size shares for the timed messages that are being written; see sendMessage
-	gone    chan struct{}       // closed by close
+	// main, if set, holds the connection on which the peer was heard. libp2p may choose an older one that is dead.
+	main  *atomic.Pointer[network.Conn]
+	size  int64               // streams at most
+	slots *semaphore.Weighted // one for each stream
+	link  *semaphore.Weighted // size shares for the timed messages that are being written; see sendMessage
+	gone  chan struct{}       // closed by close
 
 	mu   sync.Mutex                    // guards the following fields
 	idle []*outStream                  // the most recently used is last
@@ -242,12 +245,16 @@ func (s *outStream) open(ctx context.Context) error {
 }
 
 func (s *outStream) newStream(ctx context.Context) (network.Stream, error) {
-	p := s.pool
+	p, conn := s.pool, s.conn
+	if p.main != nil && p.main.Load() != nil {
+		conn = *p.main.Load()
+	}
+
 	version := p.x.speaks(p.peer, p.protocols)
-	if s.conn == nil || s.conn.IsClosed() || version == "" {
+	if conn == nil || conn.IsClosed() || version == "" {
 		return p.x.host.NewStream(ctx, p.peer, p.protocols...)
 	}
-	return connstream.Open(ctx, s.conn, version)
+	return connstream.Open(ctx, conn, version)
 }
 
 // attempt runs put under a deadline, and gives the stream up if it fails.
@@ -257,7 +264,7 @@ func (s *outStream) attempt(size int, put func() error) error {
 	}
 	s.patience = timeFor(size)
 	if carriesFrames(s.stream) { // a member awaits its answers through an outage, and the transport's backoff after it
-		s.patience = max(s.patience, source.OutageMax+answerTime)
+		s.patience = max(s.patience, source.SilenceMax)
 	}
 	err := put()
 	if errors.Is(err, errOvertaken) || errors.Is(err, errUnwanted) {

@@ -47,7 +47,7 @@ func (d *driver) addMember(ctx context.Context, p peer.ID) *member {
 	if m == nil {
 		rtt = x.firstRTT(p)
 		m = &member{remote: x.newRemote(p, swarmProtocols, upload.PathDepthMax), relayed: x.allConns(p, isRelayed)}
-		m.control.ordered = true
+		m.control.ordered, m.control.main = true, &m.main
 		d.members[p] = m
 		d.dropBitswapPeer(ctx, p)
 	}

@@ -18,6 +18,10 @@ const (
 	crawlLeftMin = 16 << 10
 	// crawlsAlone is how many periods a peer may crawl before providers are sought, which burdens a slow line.
 	crawlsAlone = 4
+	// A race in which even the loser has reached truceRate, in bytes/s, points to our own line. The next waits for
+	// truceTime, since each costs a socket's buffer.
+	truceRate = 16_000 / 8
+	truceTime = time.Minute
 )
 
 // crawl measures a peer since its last leaf. The window's rate is slow to fall, so a fast start would hide a trickle.
@@ -28,7 +32,11 @@ type crawl struct {
 	rate    float64   // bytes/s in the last of these
 }
 
-func (l *link) crawls() bool { return len(l.asks) > 0 && l.r.crawl.periods > 0 }
+// crawls reports whether the peer's leaves are worth a race.
+func (l *link) crawls() bool {
+	c := l.r.crawl
+	return len(l.asks) > 0 && c.periods > 0 && (c.rate < truceRate || c.since.After(l.d.fetch.truceUntil))
+}
 
 // timeFor returns how long the peer needs for size bytes at its crawl.
 func (c crawl) timeFor(size int) time.Duration {
@@ -65,6 +73,9 @@ func (m *Machine) endRaces(d *dag) {
 			m.closeMine(l)
 			l.mine.outrun, l.mine.reopenAt = true, m.now.Add(refuseTime)
 			l.r.src.Window.Rate = max(1, min(l.r.src.Window.Rate, l.r.crawl.rate))
+			if l.r.crawl.rate >= truceRate {
+				d.fetch.truceUntil = m.now.Add(truceTime)
+			}
 			m.seekAgain(d)
 		}
 	}

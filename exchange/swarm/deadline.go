@@ -43,7 +43,7 @@ func (m *Machine) watch(r *remote) {
 // checkDeadlines runs when the peer's timer fires.
 func (m *Machine) checkDeadlines(r *remote) {
 	r.src.Survey(m.now)
-	if r.src.Path.Flowing {
+	if r.src.Path.Flowing && r.asked > 0 {
 		r.src.Heard(m.now)
 	}
 
@@ -53,7 +53,7 @@ func (m *Machine) checkDeadlines(r *remote) {
 		m.seekAll()
 	case r.owes() && r.untilStall(m.now) <= 0:
 		m.do(Report{Peer: r.id, Fault: fault.ExchangeStall})
-		m.lowerStanding(r)
+		m.suspect(r)
 		m.becomeStalled(r)
 	case r.untilDoubt(m.now) <= 0:
 		for _, l := range r.links {
@@ -176,7 +176,7 @@ func (m *Machine) progress(r *remote) {
 	wasStalled := r.src.IsStalled()
 	r.src.Progress(m.now)
 	r.record.silence = 0
-	r.standing = trusted
+	r.suspicion = suspicion{}
 	if wasStalled {
 		m.revive(r)
 		m.seekAll()
@@ -194,7 +194,7 @@ func (m *Machine) becomeStalled(r *remote) {
 		if l.owesAnswer() && !m.mayStillAnswer(l) {
 			m.closeMine(l)
 		}
-		if r.standing == writtenOff {
+		if r.suspicion.writtenOff {
 			m.takeBackAll(l)
 		}
 		for _, a := range slices.Clone(l.asks) {
@@ -212,5 +212,6 @@ func (m *Machine) becomeStalled(r *remote) {
 // mayStillAnswer reports whether an Open outlasts a stall. That needs a sign that the peer has the DAG.
 func (m *Machine) mayStillAnswer(l *link) bool {
 	likely := l.mine.state == channelOpen || l.d.fetch.isSender(l.r)
-	return likely && l.r.standing != writtenOff && l.untilAbandoned(m.now) > 0
+	isCutOff := l.r.probe.awaiting && l.r.suspicion.since.Before(m.now) // an earlier stall has sent the Ping
+	return likely && !l.r.suspicion.writtenOff && (isCutOff || l.untilAbandoned(m.now) > 0)
 }

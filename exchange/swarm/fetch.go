@@ -23,16 +23,17 @@ type fetch struct {
 	providers []peer.ID                     // said to have the DAG, connected or not
 	may       map[uint64]func(peer.ID) bool // of those ids that are restricted
 
-	need     leaves // not here yet
-	left     int    // how many those are
-	done     int    // leading words of need that are empty, which scans skip
-	busy     leaves // needed and requested
-	hurried  leaves // ever named in a Hurry
-	urgent   []wait // awaited by a reader now, sorted by leaf
-	leafSize int    // estimated bytes
-	downlink flow.Downlink
-	eager    bool // see Fetch
-	paused   bool // see pause.go
+	need       leaves // not here yet
+	left       int    // how many those are
+	done       int    // leading words of need that are empty, which scans skip
+	busy       leaves // needed and requested
+	hurried    leaves // ever named in a Hurry
+	urgent     []wait // awaited by a reader now, sorted by leaf
+	leafSize   int    // estimated bytes
+	downlink   flow.Downlink
+	eager      bool      // see Fetch
+	truceUntil time.Time // see truceTime
+	paused     bool      // see pause.go
 
 	seq      uint64                   // names it in Machine.parts
 	unmixed  bool                     // each peer continues only its own bytes

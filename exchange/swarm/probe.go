@@ -99,10 +99,8 @@ func (m *Machine) handlePong(r *remote, f frame.Pong) {
 		return
 	}
 	p.awaiting = false
-	if r.standing == pinged {
-		m.becomeReachable(r)
-	}
 	if p.sentAt.IsZero() {
+		m.noteReachable(r)
 		return
 	}
 

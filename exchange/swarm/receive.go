@@ -109,8 +109,8 @@ func (m *Machine) handleMiss(l *link, f frame.Miss) {
 	if f.Reason != frame.MissLate {
 		maps.DeleteFunc(l.lapsed, func(i int, _ bool) bool { return inRanges(f.Ranges, i) })
 	}
-	if f.Reason == frame.MissChoked && l.r.standing != writtenOff { // it was serving others, and has lost nothing
-		l.r.standing = trusted
+	if f.Reason == frame.MissChoked && !l.r.suspicion.writtenOff { // it was serving others, and has lost nothing
+		l.r.suspicion = suspicion{}
 	}
 
 	// The asks are walked, not the ranges, which may name a billion leaves.

@@ -23,16 +23,14 @@ type remote struct {
 	traffic     traffic
 
 	// Fetching from it.
-	src    source.Source
-	asked  int // leaves
-	conns  int // over which it may spread them
-	grant  grant
-	timing timing
-	record record
-	crawl  crawl
-
-	standing standing
-	pingedAt time.Time // when it last left trusted
+	src       source.Source
+	asked     int // leaves
+	conns     int // over which it may spread them
+	grant     grant
+	timing    timing
+	record    record
+	crawl     crawl
+	suspicion suspicion
 
 	// Serving it.
 	up       *upload.Peer

@@ -15,21 +15,18 @@ import (
 // This file keeps a silent peer from being asked twice. Its streams are reliable, so after an outage the answers still
 // come. An ask whose time is up therefore lapses: others may be asked for the leaf, but this peer still owes it.
 //
-//	        a stall           its Pong            another stall
-//	Trusted ───────→ Pinged ──────────→ Reachable ─────────────→ WrittenOff
-//	                    └────────── a stall after source.OutageMax ──↑
-//
-// Data returns a peer to Trusted from any state.
+// Each stall sends a Ping. Once pongsMax of them were answered without data in between, the path works and the answers
+// are lost, so the requests are repeated. After source.SilenceMax the peer is written off, and asked by CID too.
 
-// standing says whether a peer's answers are still expected.
-type standing uint8
+// pongsMax is two because the first Pong after an outage may overtake the data.
+const pongsMax = 2
 
-const (
-	trusted standing = iota
-	pinged
-	reachable
-	writtenOff
-)
+// suspicion holds the stalls of a peer since its last data.
+type suspicion struct {
+	since      time.Time // of the first; zero if there was none
+	pongs      int
+	writtenOff bool
+}
 
 // owes reports whether the peer has not answered a request for the leaf.
 func (l *link) owes(i int) bool { return l.askFor(i) != nil || l.lapsed[i] }
@@ -53,24 +50,36 @@ func (m *Machine) revive(r *remote) {
 	}
 }
 
-// lowerStanding takes the next step with a peer that has stalled.
-func (m *Machine) lowerStanding(r *remote) {
-	switch {
-	case r.bitswap:
-	case r.standing == trusted:
-		r.standing, r.pingedAt = pinged, m.now
-		if !r.probe.awaiting {
-			r.probe.awaiting, r.probe.sentAt = true, time.Time{}
-			m.send(r, frame.Ping{})
-		}
-	case m.now.Sub(r.pingedAt) >= source.OutageMax, r.standing == reachable && !r.src.Path.Busy:
-		r.standing = writtenOff
+// suspect tests the path to a peer that has stalled.
+func (m *Machine) suspect(r *remote) {
+	s := &r.suspicion
+	if s.since.IsZero() {
+		s.since = m.now
+	}
+	s.writtenOff = m.now.Sub(s.since) >= source.SilenceMax
+	if !r.bitswap && !r.probe.awaiting && s.pongs < pongsMax {
+		r.probe.awaiting, r.probe.sentAt = true, time.Time{}
+		m.send(r, frame.Ping{})
 	}
 }
 
-// becomeReachable ends the backoff of a peer whose path works again.
-func (m *Machine) becomeReachable(r *remote) {
-	r.standing = reachable
+// noteReachable handles the Pong of a suspected peer, and ends its backoff.
+func (m *Machine) noteReachable(r *remote) {
+	s := &r.suspicion
+	r.src.Survey(m.now)
+	if s.since.IsZero() || s.pongs == pongsMax || r.src.Path.Busy { // a frame is held up on another stream
+		return
+	}
+
+	s.pongs++
+	if s.pongs == pongsMax {
+		for _, l := range r.links {
+			if l.owesAnswer() {
+				m.closeMine(l)
+			}
+			m.takeBackAll(l)
+		}
+	}
 	r.src.BecomeActive(m.now)
 	r.src.Expect(m.now)
 	m.seekAll()
@@ -94,7 +103,7 @@ func (m *Machine) Covers(id uint64, p peer.ID, c cid.Cid) bool {
 	switch {
 	case r == nil: // its streams have broken, and it is about to rejoin
 		return p == f.sender && m.now.Sub(f.sentAt) < source.OutageMax
-	case r.bitswap, r.standing == writtenOff:
+	case r.bitswap, r.suspicion.writtenOff:
 		return false
 	case d.state == dagLoading:
 		return true

@@ -3,8 +3,10 @@ package source
 import "time"
 
 const (
-	// OutageMax is the longest silence after which a peer's answers are still expected.
+	// OutageMax is the longest pause within a message. A leaf resumes after a longer one.
 	OutageMax = time.Minute
+	// SilenceMax is how long a connected peer's answers are awaited. TCP's backoff may double an outage.
+	SilenceMax = 2 * OutageMax
 	// rateMin is the slowest that a source's message may arrive, in bytes/s. Ten downloads on a line of 64 kbit/s, with
 	// four messages each, stay above it.
 	rateMin = 1000 / 8
