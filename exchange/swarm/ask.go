@@ -20,7 +20,9 @@ func (m *Machine) ask(l *link, i int) {
 	if r.asked == 0 {
 		r.src.Window.Begin(m.now)
 		r.src.Expect(m.now)
-		r.crawl = crawl{}
+		if !l.lapsed[i] {
+			r.crawl = crawl{}
+		}
 	}
 	a := &ask{Ask: source.Ask{Size: f.leafSize, Since: m.now}, leaf: i}
 	f.busy.add(i)

@@ -338,6 +338,8 @@ func (m *Machine) mayMove(c candidate, to *link, endgame bool) bool {
 	switch {
 	case !to.offers(m.now, a.leaf) || !to.d.fetch.need.has(a.leaf):
 		return false
+	case c.begun() && c.from.r.crawl.periods > 0 && !c.from.crawls():
+		return false // see truceTime
 	case c.begun() && to.r.crawl.periods > 0 && c.from.crawls() && to.r.crawl.rate < 2*c.from.r.crawl.rate:
 		return false // it has crawled too
 	case c.begun() && (!endgame || to.d.askedOf(a.leaf) > 1):

@@ -84,7 +84,12 @@ func (r *remote) untilDeadline(now time.Time) time.Duration {
 }
 
 func (r *remote) untilStall(now time.Time) time.Duration {
-	left := r.src.IdleTimeout() - now.Sub(r.src.HeardAt())
+	silence := r.src.IdleTimeout()
+	if r.crawl.rate >= truceRate { // on a line that slow, a loss takes many seconds to repair
+		silence += upload.WaitMax
+	}
+
+	left := silence - now.Sub(r.src.HeardAt())
 	if r.asked > 0 {
 		left = min(left, upload.WaitMax+r.src.Path.Delay-now.Sub(r.src.ProgressAt()))
 	}
@@ -167,6 +172,9 @@ func (m *Machine) expireCancels(r *remote) {
 			}
 			m.cancelDelay.Unanswered(&a.Ask, &r.src)
 			m.lapse(l, a)
+			if l.lapsed[a.leaf] && r.crawl.periods > 0 && l.d.fetch.need.has(a.leaf) { // it is in a race, which endRaces decides
+				m.ask(l, a.leaf)
+			}
 		}
 	}
 }
