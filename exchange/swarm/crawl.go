@@ -14,6 +14,8 @@ import (
 
 const (
 	crawlTime = 4 * time.Second
+	// crawlTimeCrowd replaces it in a crowd, where a race takes an uplink from others.
+	crawlTimeCrowd = 30 * time.Second
 	// crawlLeftMin is the fewest bytes that a crawling peer is assumed to have left, whatever its frame declares.
 	crawlLeftMin = 16 << 10
 	// crawlsAlone is how many periods a peer may crawl before providers are sought, which burdens a slow line.
@@ -51,8 +53,11 @@ func (m *Machine) measureCrawl(r *remote, size int) {
 		return
 	}
 	c.bytes += size
-	span := m.now.Sub(c.since)
-	if span < crawlTime+r.src.TimeAtLimit(2*c.bytes) { // a peer at our own limit does not crawl
+	span, period := m.now.Sub(c.since), crawlTime
+	if span >= period && slices.ContainsFunc(r.links, func(l *link) bool { return l.d.isCrowded() }) {
+		period = crawlTimeCrowd
+	}
+	if span < period+r.src.TimeAtLimit(2*c.bytes) { // a peer at our own limit does not crawl
 		return
 	}
 	*c = crawl{since: m.now, periods: c.periods + 1, rate: float64(c.bytes) / span.Seconds()}
