@@ -237,8 +237,8 @@ func Denied(err error) bool {
 	return errno.Is(err, errno.ConnRefused) || errno.Is(err, errno.HostUnreachable)
 }
 
-// unanswered reports whether a dial has timed out, and no address but a loopback one was Denied.
-func unanswered(err error) bool {
+// Unanswered reports whether a dial has timed out, and no address but a loopback one was Denied.
+func Unanswered(err error) bool {
 	silent := timedOut(err)
 	for _, d := range dials(err) {
 		for _, t := range d.DialErrors {

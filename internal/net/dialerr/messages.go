@@ -58,7 +58,7 @@ func (c Cause) Words() string {
 // Describe is Words for the cause of a dial's error. It tells mere silence from the network's word that the peer is gone.
 func (c Cause) Describe(err error) string {
 	seemsOffline := c == Silent || c == Router || c == Routers
-	if seemsOffline && unanswered(err) {
+	if seemsOffline && Unanswered(err) {
 		return c.Words() + " (nothing has answered, so the line may also be down or congested)"
 	}
 	return c.Words()

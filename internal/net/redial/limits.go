@@ -107,6 +107,18 @@ func (l *Limits) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID, silence ti
 	return c, netpath.Err(ctx, err)
 }
 
+// Alive notes that a program, and not only its kernel, has answered a dial. An awaited peer then gets DialTimeMax, since
+// a new handshake would be no faster on a congested line.
+func (l *Limits) Alive(p peer.ID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, o := range l.overtime[p] {
+		if o.addr == nil {
+			o.until = time.Now().Add(DialTimeMax)
+		}
+	}
+}
+
 // speaksFor reports whether a refusal at an address shows that the peer is gone. Other machines use its private ones too.
 func (l *Limits) speaksFor(p peer.ID, a ma.Multiaddr) bool {
 	if manet.IsIPLoopback(a) {

@@ -64,7 +64,7 @@ func closeIfDead(ctx context.Context, h host.Host, c network.Conn, limit time.Du
 
 	timedOut := probe.Err() != nil && ctx.Err() == nil
 	if timedOut && !netpath.OfConn(h, c).MovedSince(before) {
-		_ = c.Close() // the peer cannot be told
+		abandon(h, c)
 	}
 }
 
@@ -88,35 +88,43 @@ func greet(ctx context.Context, c network.Conn) error {
 // Watch probes the older connections of each peer that connects again, until ctx ends. The peer may have abandoned them
 // during an outage, and libp2p would still prefer them for new streams.
 func Watch(ctx context.Context, h host.Host) {
-	// libp2p's notification must not block, so it only queues the connections.
-	type pair struct{ old, fresh network.Conn }
-	queue := make(chan pair, replacedMax)
+	h.SetStreamHandler(abandonedID, func(s network.Stream) { closeAbandoned(h, s) })
+	defer h.RemoveStreamHandler(abandonedID)
+
+	// libp2p's notification must not block, so it only queues the work.
+	queue := make(chan func(), replacedMax)
+	enqueue := func(task func()) {
+		select {
+		case queue <- task:
+		default: // the transport's timeout ends the old connection
+		}
+	}
 	notice := &network.NotifyBundle{ConnectedF: func(n network.Network, fresh network.Conn) {
+		if followsAbandoned(h, fresh) {
+			enqueue(func() { tellAbandoned(ctx, h, fresh) })
+		}
 		for _, old := range n.ConnsToPeer(fresh.RemotePeer()) {
 			// A relayed connection that a direct one replaces has a grace period, however slow it is.
 			if old != fresh && (!relayed(old) || relayed(fresh)) {
-				select {
-				case queue <- pair{old, fresh}:
-				default: // the transport's timeout ends it
-				}
+				enqueue(func() { retire(ctx, h, old, fresh) })
 			}
 		}
 	}}
 	h.Network().Notify(notice)
 	defer h.Network().StopNotify(notice)
 
-	// Probe the queued connections, at most replacedMax at a time.
+	// Run the queued tasks, at most replacedMax at a time.
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	for slots := make(chan struct{}, replacedMax); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case r := <-queue:
+		case task := <-queue:
 			slots <- struct{}{}
 			probes.Go(func() {
 				defer func() { <-slots }()
-				retire(ctx, h, r.old, r.fresh)
+				task()
 			})
 		}
 	}

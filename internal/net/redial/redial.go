@@ -2,7 +2,8 @@
 // libp2p's backoff. It also decides how long a dial may take (limits.go).
 // It transfers no content and starts no lookup; its callers choose the peers.
 //
-// Invariant: a connection is closed as dead only if nothing has arrived on it since an unanswered probe began.
+// Invariant: a connection is closed as dead only if nothing has arrived on it since an unanswered probe began, or
+// if its peer has abandoned it.
 package redial
 
 import (

@@ -139,3 +139,24 @@ func TestWatchDropsTheOldAddress(t *testing.T) {
 		}
 	})
 }
+
+func TestARedialEndsTheAbandonedConnectionAtOnce(t *testing.T) {
+	inWorld(t, func(w *world) {
+		a, _ := w.host(fabric.Line{})
+		before, nic := w.host(fabric.Line{})
+		go redial.Watch(w.Context(), a)
+		w.dial(before, a)
+		time.Sleep(10 * time.Second)
+		nic.SetGroup(1)
+		w.fabric.SetCut(0, 1, fabric.Hold)
+		redial.Probe(w.Context(), before, a.ID())
+
+		// The same peer comes back by another line, so that the close never arrives.
+		after, _ := w.host(fabric.Line{}, libp2p.Identity(before.Peerstore().PrivKey(before.ID())), libp2p.Peerstore(before.Peerstore()))
+		go redial.Watch(w.Context(), after)
+		w.dial(after, a)
+		if conns := a.Network().ConnsToPeer(after.ID()); len(conns) != 1 || time.Since(conns[0].Stat().Opened) > time.Second {
+			w.Errorf("connections: %v", conns)
+		}
+	})
+}

@@ -85,6 +85,7 @@ type Holders struct {
 	began    time.Time
 	salt     string        // of decoys
 	meetings chan struct{} // a token for each running rendezvous
+	proving  sync.Map      // of *runningProof, by proofKey
 
 	loading   sync.Once
 	receiving sync.Mutex  // held while received tickets are written

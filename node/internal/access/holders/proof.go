@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
@@ -57,7 +58,41 @@ func (t *heldTicket) tag(r role, from, to peer.ID) []byte {
 
 // prove exchanges proofs with a connected peer. The error is ticket.ErrWithdrawn if the peer is the issuer and its
 // proof fails.
+//
+// A new connection prompts several callers at once. They share one success, and each tries itself after a failure.
 func (h *Holders) prove(ctx context.Context, p peer.ID, t *heldTicket) error {
+	key := proofKey{peer: p, ticket: t}
+	if conns := h.net.Host.Network().ConnsToPeer(p); len(conns) > 0 {
+		key.newest = conns[len(conns)-1]
+	}
+
+	own := &runningProof{done: make(chan struct{})}
+	if running, found := h.proving.LoadOrStore(key, own); found {
+		other := running.(*runningProof)
+		if notify.Wait(ctx, other.done) && other.err == nil {
+			return nil
+		}
+		return h.exchangeProofs(ctx, p, t)
+	}
+
+	own.err = h.exchangeProofs(ctx, p, t)
+	h.proving.Delete(key)
+	close(own.done)
+	return own.err
+}
+
+type proofKey struct {
+	peer   peer.ID
+	ticket *heldTicket
+	newest network.Conn // a proof on an older one may be to the peer's last run
+}
+
+type runningProof struct {
+	done chan struct{} // closed after err is set
+	err  error
+}
+
+func (h *Holders) exchangeProofs(ctx context.Context, p peer.ID, t *heldTicket) error {
 	var answer []byte
 	err := redial.Across(ctx, h.net.Host, p, func() (err error) { answer, err = h.ask(ctx, p, t, initiator); return err })
 	switch {

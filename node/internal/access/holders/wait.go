@@ -28,6 +28,8 @@ const (
 	// firstContactTime is how long a fetch that has not begun keeps trying a peer behind strangers' relays. That
 	// peer may be replacing a lost relay, and a hole punch may need several attempts.
 	firstContactTime = 30 * time.Second
+	// slowContactTime replaces it for an issuer that answers, but too slowly for a handshake and a proof.
+	slowContactTime = 3 * time.Minute
 	// awaitedMax is how many of a fetch's sources, the largest first, are waited for besides the ticket's issuer.
 	awaitedMax = 8
 	// The pause between two searches is the time waited divided by searchShare, within these bounds.
@@ -152,10 +154,8 @@ func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, sle
 
 // seeksFirstContact reports whether a fetch that has not begun goes on trying: see firstContactTime.
 func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
-	if issuer := w.issuer().ID; issuer != "" && w.session.ticket.dag.consulted.Load().running() {
-		if redial.Promising(w.h.net.Host, issuer) || w.h.connected(issuer) {
-			return true // the handshake or the proof is still under way
-		}
+	if w.issuerIsSlow(missing) {
+		return true
 	}
 	if time.Since(w.created) >= min(firstContactTime, w.patience.Limit) {
 		return false
@@ -172,6 +172,24 @@ func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
 	err := missing.Reason.DialErr
 	isRelayed := func(m dialerr.Miss) bool { return maddr.IsRelayed(m.Addr) }
 	return errors.Is(err, dialerr.ErrNoHole) || slices.ContainsFunc(dialerr.Misses(err), isRelayed)
+}
+
+// issuerIsSlow reports whether the first contact with a ticket's issuer is still under way, or has only run out of time.
+func (w *wait) issuerIsSlow(missing *exchange.NotFoundError) bool {
+	issuer, age := w.issuer().ID, time.Since(w.created)
+	if issuer == "" || age >= slowContactTime {
+		return false
+	}
+	c := w.session.ticket.dag.consulted.Load()
+	if c.running() && (w.h.connected(issuer) || redial.Promising(w.h.net.Host, issuer)) {
+		return true
+	}
+	if c != nil && c.slow.Load() {
+		return true
+	}
+
+	// QUIC gives up a silent address by itself, before the issuer's time is over.
+	return age < redial.AwaitTime && dialerr.Unanswered(missing.Reason.DialErr)
 }
 
 // wasReachable reports whether a peer could be asked throughout an attempt.

@@ -2,6 +2,7 @@ package holders
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
@@ -34,12 +35,14 @@ func (h *Holders) validTicket(s labels.Scope) *heldTicket {
 func (h *Holders) consultIssuer(ctx context.Context, t *heldTicket) {
 	c := t.dag.consulted.Load()
 	if !c.running() {
-		c = &consultation{time.Now(), make(chan struct{})}
+		c = &consultation{began: time.Now(), done: make(chan struct{})}
 		t.dag.consulted.Store(c)
 		h.spawn(func(ctx context.Context) {
 			defer close(c.done)
 			defer redial.Await(h.net.Host, t.Peer)()
 			h.greet(ctx, t.Peer, t)
+			answered := h.connected(t.Peer.ID) || redial.Promising(h.net.Host, t.Peer.ID)
+			c.slow.Store(answered && time.Since(c.began) >= proofTime)
 		})
 	}
 
@@ -52,6 +55,7 @@ func (h *Holders) consultIssuer(ctx context.Context, t *heldTicket) {
 type consultation struct {
 	began time.Time
 	done  chan struct{}
+	slow  atomic.Bool // the issuer has answered a dial, and the line has not carried the rest in time
 }
 
 func (c *consultation) running() bool { return c != nil && !notify.Closed(c.done) }

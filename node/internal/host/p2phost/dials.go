@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"net"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
@@ -17,7 +18,6 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
-	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -26,8 +26,6 @@ const (
 	dialTime = 6 * time.Second
 	// connectTime replaces it for a private address, and for the first packet of TCP.
 	connectTime = 5 * time.Second
-	// acceptTime bounds an inbound handshake, which takes up to three round trips.
-	acceptTime = 3 * netpath.RTTMax
 )
 
 // limitDials replaces libp2p's fixed timeouts for handshakes with redial.Limits. A dial timeout of the caller's stays.
@@ -43,8 +41,12 @@ func limitDials(c *libp2p.Config) error {
 		}
 		return wrapped
 	}
-	newUpgrader := func(security []sec.SecureTransport) (transport.Upgrader, error) {
-		return upgrader.New(security, c.Muxers, c.PSK, c.ResourceManager, c.ConnectionGater, upgrader.WithAcceptTimeout(acceptTime))
+	newUpgrader := func(all []sec.SecureTransport, limits *redial.Limits) (transport.Upgrader, error) {
+		var security []sec.SecureTransport
+		for _, s := range all {
+			security = append(security, negotiated{s, limits})
+		}
+		return upgrader.New(security, c.Muxers, c.PSK, c.ResourceManager, c.ConnectionGater, upgrader.WithAcceptTimeout(redial.DialTimeMax))
 	}
 
 	const transports = `group:"transport"`
@@ -53,6 +55,18 @@ func limitDials(c *libp2p.Config) error {
 		fx.Decorate(fx.Annotate(wrap, fx.ParamTags(transports), fx.ResultTags(transports))),
 		fx.Decorate(fx.Annotate(newUpgrader, fx.ParamTags(`name:"security"`))),
 	))
+}
+
+// negotiated is a security transport that reports the peers that have agreed to it.
+type negotiated struct {
+	sec.SecureTransport
+	limits *redial.Limits
+}
+
+// SecureOutbound implements sec.SecureTransport.
+func (t negotiated) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
+	t.limits.Alive(p)
+	return t.SecureTransport.SecureOutbound(ctx, c, p)
 }
 
 // limited is a transport through which the host dials under redial.Limits. The host prefers DialWithUpdates, so Dial

@@ -78,8 +78,8 @@ var rows = []row{
 // exempt are the protocols that need no row.
 var exempt = row{prefixes: []string{
 	"/ipfs/id/", "/ipfs/ping/", "/libp2p/autonat/", "/libp2p/circuit/", "/libp2p/dcutr", // they make the connections
-	"/p2pnode/ending/", // without its answer, the blocks are fetched
-	"/p2pnode/lanes/",  // a hint, which may be lost
+	"/p2pnode/ending/",                       // without its answer, the blocks are fetched
+	"/p2pnode/lanes/", "/p2pnode/abandoned/", // hints, which may be lost
 	"/p2pnode/member/", // a label, which carries nothing
 	"/p2pnode/trace/",  // each receipt has a stream of its own, and may be lost
 }}
