@@ -32,6 +32,9 @@ func (r *inStream) takeFrame(ctx context.Context, buf []byte) (blocks bool, err 
 	case frame.Block:
 		return true, x.takeLeaf(ctx, p, f, r.buffer)
 	case frame.Part:
+		if err := r.leaves.WaitN(ctx, openLeaves); err != nil { // a few bytes may cost a copy of a leaf
+			return false, err
+		}
 		return true, x.takePart(ctx, p, f)
 	}
 	if err := r.leaves.WaitN(ctx, leavesOf(f)); err != nil {
@@ -328,8 +331,11 @@ func (x *Exchange) takePart(ctx context.Context, p peer.ID, f frame.Part) error 
 	base, err := call(ctx, x, func(_ context.Context, d *driver, reply chan<- partial.Prefix) {
 		reply <- d.swarm.Base(p, f.Channel, f.Number)
 	})
-	if err != nil || len(base.Data) == 0 || len(base.Data) < f.Offset {
+	if err != nil {
 		return err
+	}
+	if len(base.Data) == 0 || len(base.Data) < f.Offset {
+		return x.post(ctx, swarm.Surplus{Peer: p, Channel: f.Channel, Number: f.Number, Size: len(f.Data)})
 	}
 
 	leaf := unverified{from: p, offset: f.Offset, joined: base.Join(p, f.Offset, f.Data)}

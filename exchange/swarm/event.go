@@ -122,6 +122,13 @@ type (
 		Size    int            // bytes
 		Joined  partial.Prefix // the leaf, if it was resumed
 	}
+	// Surplus is a Part that continues no beginning, as when another peer has completed the leaf.
+	Surplus struct {
+		Peer    peer.ID
+		Channel uint32
+		Number  int
+		Size    int // bytes
+	}
 	// Sent ends a Send. A failed Send is reported as PeerDown instead, since neither side then knows which frames
 	// the other has received.
 	Sent struct{ Peer peer.ID }
@@ -196,6 +203,7 @@ func (e Frames) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.frame
 func (e Receiving) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.receiving) }
 func (e Walked) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.walked) }
 func (e Indexed) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.indexed) }
+func (e Surplus) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.surplus) }
 func (e Sent) apply(m *Machine)       { machine.From(m.peers[e.Peer], e, m.sent) }
 func (e Served) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.served) }
 func (e Fetch) apply(m *Machine)      { m.fetch(e) }

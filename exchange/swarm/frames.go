@@ -181,8 +181,9 @@ func (m *Machine) expectPushed(l *link) {
 	if f := l.d.fetch; l.mine.pushed > 0 { // all of them fit the credit
 		f.leafSize = min(f.leafSize, max(creditSize/l.mine.pushed, source.SizeMin))
 	}
+	slices.SortFunc(l.mine.missed, func(a, b frame.Range) int { return a.First - b.First })
 	for i := range l.mine.pushed {
-		if l.d.fetch.need.has(i) && !l.d.fetch.busy.has(i) {
+		if l.d.fetch.need.has(i) && !l.d.fetch.busy.has(i) && !inRanges(l.mine.missed, i) {
 			m.ask(l, i)
 		}
 	}

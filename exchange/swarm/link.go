@@ -64,15 +64,16 @@ type outChannel struct {
 	state      channelState
 	nodes      nodesState
 	peer       peerKnowledge
-	activeAt   time.Time // when it was opened, or nodes last arrived
-	walking    bool      // some nodes have arrived
-	arriving   int       // bytes of further ones
-	askedEarly bool      // see askEarly
-	outrun     bool      // it was closed for a faster peer
-	overdue    bool      // it is so late that others are asked as well
-	pushed     int       // leaves that follow the nodes unrequested
-	reopenAt   time.Time // after a refusal
-	refused    uint32    // the number of the channel, if it was ended as unknown
+	activeAt   time.Time     // when it was opened, or nodes last arrived
+	walking    bool          // some nodes have arrived
+	arriving   int           // bytes of further ones
+	askedEarly bool          // see askEarly
+	outrun     bool          // it was closed for a faster peer
+	overdue    bool          // it is so late that others are asked as well
+	pushed     int           // leaves that follow the nodes unrequested
+	missed     []frame.Range // those of them that were refused before they were known
+	reopenAt   time.Time     // after a refusal
+	refused    uint32        // the number of the channel, if it was ended as unknown
 }
 
 func (c *outChannel) becomeClosed() {

@@ -112,7 +112,7 @@ func (c *chaos) someLeaves() []frame.Range {
 }
 
 func (c *chaos) connect(i int) {
-	c.n.Step(swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: c.delay() / 20, Near: c.oneIn(5), Bitswap: i%5 == 3})
+	c.n.Step(swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: c.delay() / 20, Near: c.oneIn(5), Bitswap: i%5 == 3, Resumes: i%5 < 3})
 }
 
 func (c *chaos) mayServe(p peer.ID, name cid.Cid) bool { return c.secret[p] != name }
@@ -153,6 +153,8 @@ func (c *chaos) disturb() {
 		c.say(p, frame.Cancel{Channel: channel, Ranges: c.someLeaves()})
 	case 12, 13, 14:
 		c.say(p, frame.Open{Channel: channel, Root: c.roots[d], Nodes: c.oneIn(2), Credit: 1 << 19})
+	case 15:
+		c.say(p, frame.Resume{Channel: channel, Number: c.Rand.IntN(chaosLeaves + 1), Offset: c.Rand.IntN(200 << 10)})
 	default:
 		c.say(p, frame.Request{Channel: channel, Ranges: c.someLeaves()})
 	}
@@ -210,6 +212,17 @@ func (c *chaos) answer(p peer.ID, f frame.Frame) {
 			c.later(swarm.Walked{Peer: p, Channel: f.Channel})
 			c.later(e)
 		}
+	case frame.Ping:
+		c.say(p, frame.Pong{})
+	case frame.Resume:
+		switch c.Rand.IntN(4) {
+		case 0:
+			c.later(swarm.Surplus{Peer: p, Channel: f.Channel, Number: f.Number})
+		case 1:
+			c.later(swarm.Corrupt{Peer: p, Channel: f.Channel, Number: f.Number, Joined: c.n.Swarm.Base(p, f.Channel, f.Number).Join(p, f.Offset, nil)})
+		default:
+			c.answer(p, frame.Request{Channel: f.Channel, Ranges: []frame.Range{{First: f.Number, Count: 1}}})
+		}
 	case frame.Cancel:
 		c.miss(p, f.Channel, f.Ranges, frame.MissCancelled, frame.MissLate)
 	case frame.Request:
@@ -219,7 +232,8 @@ func (c *chaos) answer(p peer.ID, f frame.Frame) {
 		}
 		for _, i := range numbersOf(f.Ranges) {
 			c.After(c.delay(), func() {
-				c.n.Step(swarm.Receiving{Peer: p, Size: c.Rand.IntN(50 << 10)})
+				head := frame.Part{Channel: f.Channel, Number: i, Size: 1 << 20, Data: make([]byte, c.Rand.IntN(4<<10))}
+				c.n.Step(swarm.Receiving{Peer: p, Size: c.Rand.IntN(50 << 10), Head: head})
 				c.After(c.delay(), func() {
 					c.n.Step(swarm.Leaf{Peer: p, Channel: f.Channel, Number: i, Block: c.leaf})
 					c.later(swarm.Held{Blocks: []swarm.Sized{{Cid: c.names[c.dagOf[f.Channel]][i], Size: c.leaf.Size()}}})

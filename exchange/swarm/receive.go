@@ -87,6 +87,24 @@ func (m *Machine) measure(l *link, leaf, size int) {
 	}
 }
 
+// surplus ends the request that a useless Part has answered.
+func (m *Machine) surplus(r *remote, e Surplus) {
+	r.traffic.in += int64(e.Size)
+	m.countDuplicate(r, e.Size)
+	if l := r.byMine(e.Channel); l != nil {
+		m.endFruitless(l, e.Number)
+	}
+}
+
+// endFruitless ends a request whose answer has arrived, and has given no leaf.
+func (m *Machine) endFruitless(l *link, i int) {
+	l.r.src.Partial = 0
+	delete(l.lapsed, i)
+	if a := l.askFor(i); a != nil && !slices.Contains(l.asking, i) {
+		m.takeBack(l, a)
+	}
+}
+
 func (m *Machine) countDuplicate(r *remote, size int) {
 	r.traffic.duplicate += int64(size)
 	m.stats.DupLeaves++
@@ -106,6 +124,9 @@ const barTime = 2 * time.Second
 
 // handleMiss ends the asks that a Miss names.
 func (m *Machine) handleMiss(l *link, f frame.Miss) {
+	if l.d.state != dagKnown && len(l.mine.missed)+len(f.Ranges) <= frame.RangesMax { // a Miss may overtake the nodes
+		l.mine.missed = append(l.mine.missed, f.Ranges...)
+	}
 	if f.Reason != frame.MissLate {
 		maps.DeleteFunc(l.lapsed, func(i int, _ bool) bool { return inRanges(f.Ranges, i) })
 	}

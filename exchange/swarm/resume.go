@@ -75,11 +75,7 @@ func (m *Machine) corrupt(r *remote, e Corrupt) {
 	f.unmixed = true
 	f.disputed[e.Number] = e.Joined.Evidence()
 	m.parts.Drop(func(k partial.Key) bool { return k == l.partKey(e.Number) })
-	r.src.Partial = 0
-	delete(l.lapsed, e.Number)
-	if a := l.askFor(e.Number); a != nil {
-		m.takeBack(l, a)
-	}
+	m.endFruitless(l, e.Number)
 }
 
 // settleDispute bans the peers that have sent wrong parts of a leaf which is now verified.

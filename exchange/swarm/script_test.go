@@ -124,7 +124,7 @@ func (p *player) message(from peer.ID, verb string, args []string) swarm.Event {
 	switch verb {
 	case "nodes":
 		p.Keep(p.s.Root)
-		return swarm.Indexed{Peer: from, Channel: ours, Leaves: p.s.Cids()[1:], Nodes: 1}
+		return swarm.Indexed{Peer: from, Channel: ours, Leaves: p.s.Cids()[1:], Nodes: 1, Pushed: n}
 	case "leaf":
 		return swarm.Leaf{Peer: from, Channel: ours, Number: n, Block: p.s.Leaves[n]}
 	case "sending":
