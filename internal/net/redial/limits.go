@@ -2,6 +2,7 @@ package redial
 
 import (
 	"context"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -128,14 +129,43 @@ func (l *Limits) speaksFor(p peer.ID, a ma.Multiaddr) bool {
 }
 
 // Await lets all dials of a peer that a user waits for be silent for AwaitTime, until done is called or the network
-// says that the peer is gone. It does nothing for a peer behind relays: its other addresses are silent as a rule, and
-// libp2p tries no relay again while one of them is being dialled.
+// says that the peer is gone. It does nothing for a peer that seems BehindNAT.
 func Await(h host.Host, p peer.AddrInfo) (done func()) {
 	l := limitsOf(h)
-	if l == nil || slices.ContainsFunc(slices.Concat(p.Addrs, h.Peerstore().Addrs(p.ID)), maddr.IsRelayed) {
+	if l == nil || BehindNAT(h, p) {
 		return func() {}
 	}
 	return l.grant(p.ID, nil, AwaitTime)
+}
+
+// BehindNAT reports whether a router explains a peer's silence better than a slow line: it has relays, or only private
+// addresses of another subnet. Waiting would also delay its relays, which libp2p tries only once while a dial runs.
+func BehindNAT(h host.Host, p peer.AddrInfo) bool {
+	addrs := slices.Concat(p.Addrs, h.Peerstore().Addrs(p.ID))
+	if slices.ContainsFunc(addrs, maddr.IsRelayed) {
+		return true
+	}
+
+	own, _ := h.Network().InterfaceListenAddresses() // without them any subnet may be ours
+	routable := func(a ma.Multiaddr) bool {
+		beside := func(b ma.Multiaddr) bool { return subnetOf(a).Equal(subnetOf(b)) }
+		return manet.IsPublicAddr(a) || len(own) == 0 || slices.ContainsFunc(own, beside)
+	}
+	return !slices.ContainsFunc(slices.DeleteFunc(addrs, manet.IsIPLoopback), routable)
+}
+
+// subnetOf returns the part of a private range that is probably routed as one. Homes take a /24 of 192.168, while
+// companies and VPNs route all of another range.
+func subnetOf(a ma.Multiaddr) net.IP {
+	ip, _ := manet.ToIP(a) // nil for a name
+	switch v4 := ip.To4(); {
+	case v4 == nil:
+		return ip.Mask(net.CIDRMask(48, 128))
+	case v4[0] == 192:
+		return v4.Mask(net.CIDRMask(24, 32))
+	default:
+		return v4.Mask(net.CIDRMask(8, 32))
+	}
 }
 
 // Promising reports whether a peer is answering a handshake, or is awaited.

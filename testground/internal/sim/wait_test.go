@@ -198,6 +198,31 @@ func TestWaitEnds(t *testing.T) {
 	})
 }
 
+func TestFirstContactOutlastsOutage(t *testing.T) {
+	for name, length := range map[string]time.Duration{"short": 12 * time.Second, "long": 45 * time.Second, "endless": time.Hour} {
+		inPair(t, name, func(p pair) {
+			root, _ := p.offer(&node.ShareOptions{})
+			must.Succeed(p, p.sender.Stop())
+			time.Sleep(time.Second)
+			heal := outages()["sender offline"](p)
+			must.Succeed(p, p.sender.Start(p.Context()))
+			defer time.AfterFunc(length, heal).Stop()
+
+			began := time.Now()
+			f, err := p.receiver.Node().OpenFile(node.WithWait(p.Context(), time.Hour), unixfs.Path{Root: root})
+			if took := time.Since(began); took > min(length, time.Minute)+resumeTime {
+				p.Errorf("ended after %v", took)
+			}
+			if length < time.Minute {
+				must.Succeed(p, err)
+				f.Close()
+			} else if err == nil || !strings.Contains(err.Error(), "nothing has answered") {
+				p.Errorf("got %v", err)
+			}
+		})
+	}
+}
+
 func TestPinOutlastsOutage(t *testing.T) {
 	inPair(t, "restart", func(p pair) {
 		root, _ := p.offer(nil)

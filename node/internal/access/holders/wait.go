@@ -28,6 +28,8 @@ const (
 	// firstContactTime is how long a fetch that has not begun keeps trying a peer behind strangers' relays. That
 	// peer may be replacing a lost relay, and a hole punch may need several attempts.
 	firstContactTime = 30 * time.Second
+	// silentContactTime replaces it for an issuer of which the network says nothing, as during an outage.
+	silentContactTime = time.Minute
 	// slowContactTime replaces it for an issuer that answers, but too slowly for a handshake and a proof.
 	slowContactTime = 3 * time.Minute
 	// awaitedMax is how many of a fetch's sources, the largest first, are waited for besides the ticket's issuer.
@@ -181,15 +183,21 @@ func (w *wait) issuerIsSlow(missing *exchange.NotFoundError) bool {
 		return false
 	}
 	c := w.session.ticket.dag.consulted.Load()
-	if c.running() && (w.h.connected(issuer) || redial.Promising(w.h.net.Host, issuer)) {
+	tried := c.running() || w.waited() > 0
+	if tried && (w.h.connected(issuer) || redial.Promising(w.h.net.Host, issuer)) {
 		return true
 	}
 	if c != nil && c.slow.Load() {
 		return true
 	}
 
-	// QUIC gives up a silent address by itself, before the issuer's time is over.
-	return age < redial.AwaitTime && dialerr.Unanswered(missing.Reason.DialErr)
+	if age >= silentContactTime || redial.BehindNAT(w.h.net.Host, w.issuer()) {
+		return false
+	}
+	if err := missing.Reason.DialErr; err != nil {
+		return dialerr.Unanswered(err)
+	}
+	return w.waited() > 0 // a retry may have joined the end of a search, or have connected just now
 }
 
 // wasReachable reports whether a peer could be asked throughout an attempt.
