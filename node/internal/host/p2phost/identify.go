@@ -29,7 +29,7 @@ const reidentifyMax = 64
 func Reidentify(ctx context.Context, h host.Host) error {
 	consume, err := pushHandler(h)
 	if err != nil {
-		return fmt.Errorf("find the handler of identify: %w", err)
+		return nil // a host of the caller's need not speak identify
 	}
 	failures, err := h.EventBus().Subscribe(new(event.EvtPeerIdentificationFailed))
 	if err != nil {

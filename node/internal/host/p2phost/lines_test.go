@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/test"
 	"github.com/libp2p/go-libp2p/core/transport"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -110,6 +111,12 @@ func TestIdentifyBehindAFullQueue(t *testing.T) {
 			t.Errorf("a lookup's second lasts %v", got)
 		}
 	})
+}
+
+func TestAHostNeedNotSpeakIdentify(t *testing.T) {
+	h := virtualHost(t, libp2p.NoListenAddrs, libp2p.NoTransports)
+	h.RemoveStreamHandler(identify.IDPush)
+	must.Succeed(t, Reidentify(t.Context(), h))
 }
 
 // slowConn reads 4 kB a second until its end, and then neither reads nor writes.
