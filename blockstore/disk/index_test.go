@@ -174,6 +174,26 @@ func TestOpenRebuildsNothingInVain(t *testing.T) {
 	}
 }
 
+// A backup has no index.
+func TestAnAbsentIndexIsNotCalledDamaged(t *testing.T) {
+	dir := t.TempDir()
+	bs := storetest.NewBlocks(t, 1, 300)
+	s := open(t, dir, disk.Options{})
+	put(t, s, bs...)
+	mustClose(t, s)
+	if err := os.RemoveAll(filepath.Join(dir, "index")); err != nil {
+		t.Fatal(err)
+	}
+
+	var said bytes.Buffer
+	s = open(t, dir, disk.Options{Logger: slog.New(slog.NewTextHandler(&said, nil))})
+	mustHave(t, s, bs...)
+	mustClose(t, s)
+	if strings.Contains(said.String(), "damaged") {
+		t.Error(said.String())
+	}
+}
+
 func overwrite(dir, pattern string) error {
 	return each(dir, pattern, func(path string) error {
 		data, err := os.ReadFile(path)

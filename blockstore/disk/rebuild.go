@@ -225,7 +225,7 @@ func (s *Store) openIndex(ctx context.Context) error {
 	}
 
 	if errors.Is(err, errNoIndex) {
-		s.opts.Logger.Warn("index is being built from the segments, since there is none, as in a backup", "dir", s.dir)
+		s.opts.Logger.Warn("index is being rebuilt from the segments, since there is none, as in a backup", "dir", s.dir)
 	} else {
 		s.opts.Logger.Warn("index is being rebuilt from the segments", "dir", s.dir, "cause", err)
 	}

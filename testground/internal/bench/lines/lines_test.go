@@ -30,10 +30,11 @@ func (c Cell) test(t *testing.T) {
 	}
 	w := open(t, c)
 	sender := w.addNode()
+	var receivers []receiver
 	var downloads []download
 	for _, name := range names {
 		r := w.share(sender, files, name)
-		defer r.check(t, files)
+		receivers = append(receivers, r)
 		if c.Command == Cat {
 			downloads = append(downloads, r.cat)
 		} else {
@@ -42,6 +43,9 @@ func (c Cell) test(t *testing.T) {
 	}
 
 	ours := w.measure(downloads...)
+	for _, r := range receivers {
+		r.check(t, files)
+	}
 	t.Logf("%s; plain TCP takes %s", ours, plain)
 	if !ours.Within(c.Bar(plain)) {
 		t.Errorf("want at most %s", c.Bar(plain))
