@@ -13,7 +13,7 @@ func TestSample(t *testing.T) {
 	testbed.Long(t)
 	for seed := 1; seed <= 60; seed++ {
 		if c := Draw(seed); c.Size <= 1500e3 {
-			t.Run(strconv.Itoa(seed), func(t *testing.T) { synctest.Test(t, c.test) })
+			t.Run(strconv.Itoa(seed), c.test)
 		}
 	}
 }
@@ -27,8 +27,22 @@ func (c Cell) test(t *testing.T) {
 		t.Skip("a known miss: one of ten QUIC handshakes is lost in the full queue, and its download fails")
 	}
 
+	var ours, plain Cost
+	synctest.Test(t, func(t *testing.T) { ours, plain = c.compare(t, byTCP) })
+	t.Logf("%s; plain TCP takes %s", ours, plain)
+	switch bar := c.Bar(plain); {
+	case ours.Within(bar):
+	case isCrowded:
+		t.Skipf("a known miss: all has arrived, but the goal is %s", bar)
+	default:
+		t.Errorf("want at most %s", bar)
+	}
+}
+
+// compare runs the cell's downloads, and the same bytes over plain TCP.
+func (c Cell) compare(t *testing.T, byTCP bool) (ours, plain Cost) {
 	files, names := c.Content()
-	plain := overTCP(t, c).measurePlain(len(names))
+	plain = overTCP(t, c).measurePlain(len(names))
 
 	open := overQUIC
 	if byTCP {
@@ -48,16 +62,9 @@ func (c Cell) test(t *testing.T) {
 		}
 	}
 
-	ours := w.measure(downloads...)
+	ours = w.measure(downloads...)
 	for _, r := range receivers {
 		r.check(t, files)
 	}
-	t.Logf("%s; plain TCP takes %s", ours, plain)
-	switch bar := c.Bar(plain); {
-	case ours.Within(bar):
-	case isCrowded:
-		t.Skipf("a known miss: all has arrived, but the goal is %s", bar)
-	default:
-		t.Errorf("want at most %s", bar)
-	}
+	return ours, plain
 }
