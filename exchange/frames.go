@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/partial"
 	"github.com/p2pnode/p2pnode/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
@@ -30,6 +31,11 @@ func (r *inStream) takeFrame(ctx context.Context, buf []byte) (blocks bool, err 
 		return false, x.takeIndex(ctx, p, f)
 	case frame.Block:
 		return true, x.takeLeaf(ctx, p, f, r.buffer)
+	case frame.Part:
+		if err := r.leaves.WaitN(ctx, openLeaves); err != nil { // a few bytes may cost a copy of a leaf
+			return false, err
+		}
+		return true, x.takePart(ctx, p, f)
 	}
 	if err := r.leaves.WaitN(ctx, leavesOf(f)); err != nil {
 		return false, err
@@ -70,7 +76,7 @@ func leavesOf(f frame.Frame) int {
 	return min(n, leafBurst)
 }
 
-// channelID names a channel that this side has opened.
+// channelID names a channel with a peer.
 type channelID struct {
 	peer    peer.ID
 	channel uint32
@@ -80,24 +86,53 @@ type channelID struct {
 type reception struct {
 	key swarm.Key
 
-	mu     sync.Mutex // guards the following fields
-	walk   *skeleton.Walk
-	leaves []cid.Cid     // nil while they are not known
-	pushes bool          // the peer may push leaves before their CIDs are known
-	early  []frame.Block // the leaves that it has pushed so far
-	credit int           // bytes that it may still push
+	mu       sync.Mutex // guards the following fields
+	walk     *skeleton.Walk
+	trailing int           // leaves among the items since the last node
+	repeated int           // of those, how many a resumed walk is still to be sent again
+	leaves   []cid.Cid     // nil while they are not known
+	pushes   bool          // the peer may push leaves before their CIDs are known
+	early    []frame.Block // the leaves that it has pushed so far
+	credit   int           // bytes that it may still push
 }
 
-// openChannel prepares for the answers to an Open that is about to be sent.
-func (d *driver) openChannel(p peer.ID, f frame.Open) {
+// brokenWalk is a walk whose channel has ended with its member. Only the same peer continues it, because the leaves in
+// it rest on that peer's word.
+type brokenWalk struct {
+	peer     peer.ID
+	walk     *skeleton.Walk
+	trailing int
+}
+
+// keepWalk takes the unfinished walk out of a reception. It is kept until its fetch ends, or a longer one replaces it.
+func (d *driver) keepWalk(p peer.ID, r *reception) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	old, exists := d.walks[r.key]
+	if r.walk == nil || (exists && old.walk.Nodes() >= r.walk.Nodes()) {
+		return
+	}
+	d.walks[r.key] = brokenWalk{p, r.walk, r.trailing}
+	r.walk = nil
+}
+
+// openChannel prepares for the answers to an Open, and returns it as it is to be sent.
+func (d *driver) openChannel(p peer.ID, f frame.Open) frame.Open {
 	key := swarm.NewKey(f.Root, f.Stops)
 	r := &reception{key: key, leaves: d.swarm.Leaves(key)}
 	if f.Nodes {
 		r.walk, r.pushes, r.credit = skeleton.New(f.Root, f.Stops...), true, f.Credit
 	}
+	if old := d.walks[key]; f.Nodes && old.peer == p && d.x.speaks(p, swarmProtocols) == frame.Protocol2 {
+		delete(d.walks, key)
+		r.walk, r.trailing, r.repeated = old.walk, old.trailing, old.trailing
+		f.From = old.walk.Nodes()
+	}
+
 	d.x.mu.Lock()
 	defer d.x.mu.Unlock()
 	d.x.receptions[channelID{p, f.Channel}] = r
+	return f
 }
 
 func (x *Exchange) closeChannel(id channelID) {
@@ -106,8 +141,11 @@ func (x *Exchange) closeChannel(id channelID) {
 	delete(x.receptions, id)
 }
 
-// hasChannelTo reports whether this side has an open channel to a peer.
-func (x *Exchange) hasChannelTo(p peer.ID) bool {
+// fetchesFrom reports whether this side has an open channel to a peer, or has asked it for a block.
+func (x *Exchange) fetchesFrom(p peer.ID) bool {
+	if _, asked := x.asked.Load(p); asked {
+		return true
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for id := range x.receptions {
@@ -185,7 +223,10 @@ func (x *Exchange) verify(r *reception, items []frame.Item) (nodes []block.Block
 
 // takeItem advances the walk by one node or by a run of leaves.
 func (x *Exchange) takeItem(r *reception, item frame.Item) (block.Block, error) {
-	for range item.Leaves {
+	known := min(item.Leaves, r.repeated)
+	r.repeated -= known
+	for range item.Leaves - known {
+		r.trailing++
 		if err := r.walk.Leaf(); err != nil {
 			return block.Block{}, err
 		}
@@ -193,6 +234,8 @@ func (x *Exchange) takeItem(r *reception, item frame.Item) (block.Block, error) 
 	if item.Leaves > 0 {
 		return block.Block{}, nil
 	}
+
+	r.trailing, r.repeated = 0, 0
 	c, ok := r.walk.Next()
 	if !ok {
 		return block.Block{}, errBeyond
@@ -239,6 +282,9 @@ func (r *reception) index(p peer.ID, f frame.Index) *swarm.Indexed {
 		return nil
 	}
 	e := &swarm.Indexed{Peer: p, Channel: f.Channel, Nodes: r.walk.Nodes(), Pushed: f.Pushed}
+	if _, more := r.walk.Next(); more && e.Nodes == 0 && f.Nodes == 0 && f.Leaves == 1 {
+		e.Err = r.walk.Leaf() // releases up to 0.5.0 send no item for a root that is a leaf
+	}
 	c, more := r.walk.Next()
 	switch leaves := r.walk.Leaves(); {
 	case more:
@@ -272,7 +318,33 @@ func (x *Exchange) takeLeaf(ctx context.Context, p peer.ID, f frame.Block, buffe
 	if !c.Defined() {
 		return nil
 	}
-	return x.hash(ctx, hashJob{size: int64(len(f.Data)), leaf: unverified{f, p, c, buffer}})
+	return x.hash(ctx, hashJob{size: int64(len(f.Data)), leaf: unverified{Block: f, from: p, cid: c, buffer: buffer}})
+}
+
+// takePart joins the end of a leaf to the beginning that the machine has kept, and queues the whole for verification.
+// Any other part answers no request.
+func (x *Exchange) takePart(ctx context.Context, p peer.ID, f frame.Part) error {
+	r := x.receptionOf(p, f.Channel)
+	if r == nil || f.Offset+len(f.Data) < f.Size {
+		return nil
+	}
+	base, err := call(ctx, x, func(_ context.Context, d *driver, reply chan<- partial.Prefix) {
+		reply <- d.swarm.Base(p, f.Channel, f.Number)
+	})
+	if err != nil {
+		return err
+	}
+	if len(base.Data) == 0 || len(base.Data) < f.Offset {
+		return x.post(ctx, swarm.Surplus{Peer: p, Channel: f.Channel, Number: f.Number, Size: len(f.Data)})
+	}
+
+	leaf := unverified{from: p, offset: f.Offset, joined: base.Join(p, f.Offset, f.Data)}
+	leaf.Block = frame.Block{Channel: f.Channel, Number: f.Number, Data: leaf.joined.Data}
+	leaf.cid = r.leafCid(leaf.Block)
+	if !leaf.cid.Defined() {
+		return nil
+	}
+	return x.hash(ctx, hashJob{size: int64(f.Size), leaf: leaf})
 }
 
 // leafCid returns a leaf's CID, or cid.Undef if that is unknown. A leaf that has overtaken the nodes is kept until

@@ -82,7 +82,7 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	certClock := p2phost.NewCertClock()
 	var paths *multipath.Service
 	if !o.NoMultipath {
-		paths = multipath.New(n.log, frame.Protocol)
+		paths = multipath.New(n.log, frame.Protocol, frame.Protocol2)
 	}
 	h, err := p2phost.New(key, n.scores, n.relays, p2phost.Options{
 		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
@@ -225,6 +225,7 @@ func (n *Node) runNetwork(o Options) {
 	}
 	n.runRoutes(o)
 	n.background("paths", func(ctx context.Context) error { n.paths.Run(ctx); return nil })
+	n.background("identify", func(ctx context.Context) error { return p2phost.Reidentify(ctx, n.host) })
 	n.background("redial", func(ctx context.Context) error { redial.Watch(ctx, n.host); return nil })
 	n.background("promises", func(ctx context.Context) error { n.reconcileProvided(ctx); return nil })
 	n.background("events", n.logEvents)

@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
@@ -99,7 +100,7 @@ func TestProbeSparesASlowLine(t *testing.T) {
 		time.Sleep(time.Second)
 		nic.SetLine(fabric.Line{Up: 100})
 		go redial.Probe(w.Context(), a, b.ID())
-		if got, err := io.ReadAll(redial.Reader(a, s)); len(got) != 3 {
+		if got, err := io.ReadAll(netpath.Reader(a, s)); len(got) != 3 {
 			w.Errorf("read %v, %v", got, err)
 		}
 		nic.SetLine(fabric.Line{})
@@ -134,6 +135,27 @@ func TestWatchDropsTheOldAddress(t *testing.T) {
 		w.dial(after, a)
 		time.Sleep(2 * time.Second)
 		if conns := a.Network().ConnsToPeer(after.ID()); len(conns) != 1 || conns[0].Stat().Opened.Before(time.Now().Add(-5*time.Second)) {
+			w.Errorf("connections: %v", conns)
+		}
+	})
+}
+
+func TestARedialEndsTheAbandonedConnectionAtOnce(t *testing.T) {
+	inWorld(t, func(w *world) {
+		a, _ := w.host(fabric.Line{})
+		before, nic := w.host(fabric.Line{})
+		go redial.Watch(w.Context(), a)
+		w.dial(before, a)
+		time.Sleep(10 * time.Second)
+		nic.SetGroup(1)
+		w.fabric.SetCut(0, 1, fabric.Hold)
+		redial.Probe(w.Context(), before, a.ID())
+
+		// The same peer comes back by another line, so that the close never arrives.
+		after, _ := w.host(fabric.Line{}, libp2p.Identity(before.Peerstore().PrivKey(before.ID())), libp2p.Peerstore(before.Peerstore()))
+		go redial.Watch(w.Context(), after)
+		w.dial(after, a)
+		if conns := a.Network().ConnsToPeer(after.ID()); len(conns) != 1 || time.Since(conns[0].Stat().Opened) > time.Second {
 			w.Errorf("connections: %v", conns)
 		}
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -27,6 +28,10 @@ const (
 	// firstContactTime is how long a fetch that has not begun keeps trying a peer behind strangers' relays. That
 	// peer may be replacing a lost relay, and a hole punch may need several attempts.
 	firstContactTime = 30 * time.Second
+	// silentContactTime replaces it for an issuer of which the network says nothing, as during an outage.
+	silentContactTime = time.Minute
+	// slowContactTime replaces it for an issuer that answers, but too slowly for a handshake and a proof.
+	slowContactTime = 3 * time.Minute
 	// awaitedMax is how many of a fetch's sources, the largest first, are waited for besides the ticket's issuer.
 	awaitedMax = 8
 	// The pause between two searches is the time waited divided by searchShare, within these bounds.
@@ -151,6 +156,9 @@ func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, sle
 
 // seeksFirstContact reports whether a fetch that has not begun goes on trying: see firstContactTime.
 func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
+	if w.issuerIsSlow(missing) {
+		return true
+	}
 	if time.Since(w.created) >= min(firstContactTime, w.patience.Limit) {
 		return false
 	}
@@ -168,6 +176,30 @@ func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
 	return errors.Is(err, dialerr.ErrNoHole) || slices.ContainsFunc(dialerr.Misses(err), isRelayed)
 }
 
+// issuerIsSlow reports whether the first contact with a ticket's issuer is still under way, or has only run out of time.
+func (w *wait) issuerIsSlow(missing *exchange.NotFoundError) bool {
+	issuer, age := w.issuer().ID, time.Since(w.created)
+	if issuer == "" || age >= slowContactTime {
+		return false
+	}
+	c := w.session.ticket.dag.consulted.Load()
+	tried := c.running() || w.waited() > 0
+	if tried && (w.h.connected(issuer) || redial.Promising(w.h.net.Host, issuer)) {
+		return true
+	}
+	if c != nil && c.slow.Load() {
+		return true
+	}
+
+	if age >= silentContactTime || redial.BehindNAT(w.h.net.Host, w.issuer()) {
+		return false
+	}
+	if err := missing.Reason.DialErr; err != nil {
+		return dialerr.Unanswered(err)
+	}
+	return w.waited() > 0 // a retry may have joined the end of a search, or have connected just now
+}
+
 // wasReachable reports whether a peer could be asked throughout an attempt.
 func (w *wait) wasReachable(p peer.ID, began time.Time) bool {
 	w.mu.Lock()
@@ -175,7 +207,7 @@ func (w *wait) wasReachable(p peer.ID, began time.Time) bool {
 	w.mu.Unlock()
 	return w.proven(p) && slices.ContainsFunc(w.h.net.Host.Network().ConnsToPeer(p), func(c network.Conn) bool {
 		stat := c.Stat()
-		lasted := !stat.Opened.After(began) && time.Since(stat.Opened) >= steadyTime
+		lasted := !stat.Opened.After(began) && time.Since(stat.Opened) >= max(steadyTime, netpath.OfConn(w.h.net.Host, c).Timeout(0))
 		return !stat.Limited && (stat.Opened.Before(lastProgress) || lasted)
 	})
 }
@@ -198,7 +230,7 @@ func (w *wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
 	if issuer.ID != "" {
 		list = append(list, issuer)
 	}
-	if p.Blocks > 0 || (issuer.ID != "" && w.proven(issuer.ID) && redial.Connected(w.h.net.Host, issuer.ID)) {
+	if p.Blocks > 0 || p.Arriving > 0 || (issuer.ID != "" && w.proven(issuer.ID) && redial.Connected(w.h.net.Host, issuer.ID)) {
 		w.begun.Store(true)
 	}
 	for _, s := range p.Sources[:min(len(p.Sources), awaitedMax)] {
