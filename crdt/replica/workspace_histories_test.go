@@ -31,14 +31,23 @@ var (
 // story is one history. Person 0 owns the workspace, 1 manages it, and 2 and 3 begin as writers.
 type story struct {
 	*lab
-	rand    *rand.Rand
-	key     replica.RecoveryKey
-	people  []*person
-	pages   []commit.ID
-	guests  byte
-	notes   []*note
-	changes []*roleChange
-	trace   []string
+	rand     *rand.Rand
+	key      replica.RecoveryKey
+	people   []*person
+	pages    []commit.ID
+	guests   byte
+	notes    []*note
+	changes  []*roleChange
+	horizons []horizon
+	trace    []string
+}
+
+// horizon is a compaction that needed no vote of a person, who was no writer then. It excludes that person's edits of
+// an older copy, whatever a later removal does.
+type horizon struct {
+	page    commit.ID
+	heads   []commit.ID
+	without int
 }
 
 // note is an edit that sets a key of its own.
@@ -46,7 +55,7 @@ type note struct {
 	page   commit.ID
 	key    string
 	author int
-	judged bool // a removal or demotion of its author has followed
+	judged bool // a removal or demotion of its author has followed, or a horizon excludes it
 }
 
 // roleChange is a removal or demotion.
@@ -59,7 +68,11 @@ type roleChange struct {
 
 func TestWorkspaceHistories(t *testing.T) {
 	promised := 0
-	for seed := *teamSeed; seed < *teamSeed+*teamHistories; seed++ {
+	seeds := []uint64{19629} // a member on a full line closes its connection while it is asked
+	for n := range *teamHistories {
+		seeds = append(seeds, *teamSeed+n)
+	}
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := &story{rand: rand.New(rand.NewPCG(seed, 0)), key: replica.NewRecoveryKey()}
 			defer func() {
@@ -186,7 +199,23 @@ func (s *story) write(who int) {
 	rand.NewChaCha8([32]byte{byte(len(s.notes))}).Read(text)
 	if s.put(who, n.page, n.key, text) {
 		s.log("%d writes %s of %d bytes in page%d", who, n.key, len(text), slices.Index(s.pages, n.page))
+		n.judged = s.missesHorizon(who, n.page)
 		s.notes = append(s.notes, n)
+	}
+}
+
+func (s *story) missesHorizon(who int, page commit.ID) bool {
+	d := must.Get(s.people[who].Lookup(page))
+	return slices.ContainsFunc(s.horizons, func(h horizon) bool {
+		return h.page == page && h.without == who && !must.Get(d.Has(s.ctx, h.heads...))
+	})
+}
+
+func (s *story) noteHorizon(by int, d *replica.Doc) {
+	for who := range s.people {
+		if s.role(by, who) < commit.Write {
+			s.horizons = append(s.horizons, horizon{d.ID(), must.Get(d.Heads(s.ctx)), who})
+		}
 	}
 }
 
@@ -224,6 +253,9 @@ func (s *story) compact(who int) {
 			c, err := d.CompactNow(s.ctx)
 			s.done(err)
 			s.log("%d compacts page%d by %d commits", p, slices.Index(s.pages, page), c.Forgotten)
+			if c.Forgotten > 0 {
+				s.noteHorizon(p, d)
+			}
 		}
 		if i == 0 {
 			time.Sleep(15 * time.Second)

@@ -204,11 +204,13 @@ func (m *reporter) Ask(ctx context.Context) (online bool) {
 		return !errors.Is(err, network.ErrReset) && !redial.Unsupported(err)
 	case m.of.depth < AbsentToo:
 		return false
-	case time.Since(began) >= redial.QuietTime: // only a timeout says that it is gone
-		return true
 	}
-	m.Dial(ctx)
-	return m.isConnected()
+
+	// The connection has just ended. Only a prompt refusal shows that the member is gone, and not behind a full queue.
+	if time.Since(began) < redial.QuietTime {
+		m.Dial(ctx)
+	}
+	return m.isConnected() || time.Since(began) >= redial.QuietTime
 }
 
 func (m *reporter) Differs(doc commit.ID) (version wire.Digest, differs bool) {
