@@ -107,3 +107,23 @@ func TestOnlyPermittedBlocksAreDescribed(t *testing.T) {
 		}
 	})
 }
+
+func TestRequestsBuyLimitedHashing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := must.Get(mocknet.FullMeshConnected(2))
+		defer net.Close()
+		hosts := net.Hosts()
+		large := blockOf(fileOf(1 << 20))
+		store := blockstore.NewMem()
+		must.Succeed(t, store.Put(t.Context(), large))
+		server := Server{Life: new(lifetime.Lifetime), Host: hosts[0], Store: store, MayServe: func(peer.ID, cid.Cid) bool { return true }}
+		defer server.Attach()()
+
+		began := time.Now()
+		cids := slices.Repeat([]cid.Cid{large.Cid()}, 2*hashRateMax/large.Size()+2)
+		must.Succeed(t, request(t.Context(), hosts[1], hosts[0].ID(), cids, make(map[cid.Cid]unixfs.Link)))
+		if took := time.Since(began); took < time.Second {
+			t.Errorf("twice the burst was hashed in %s, want a second or more", took)
+		}
+	})
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
@@ -32,6 +33,11 @@ const (
 	answerTime = 10 * time.Second
 	// streamsPerPeerMax is how many requests of one peer may wait for their answers.
 	streamsPerPeerMax = 4
+
+	// A few bytes of a request cost the reading and hashing of a whole block. hashRateMax bounds that work for all peers
+	// together, in bytes/s, to a small part of a core. A lookup counts as lookupSize bytes, whether it finds a block or not.
+	hashRateMax = 64 << 20
+	lookupSize  = 4 << 10
 )
 
 // Server answers requests. All exported fields are required.
@@ -41,8 +47,9 @@ type Server struct {
 	Store    block.Getter
 	MayServe func(peer.ID, cid.Cid) bool
 
-	// reading admits one block at a time, since a few bytes of a request cost the hashing of a whole block.
+	// reading admits one block at a time, so the streams take turns.
 	reading *semaphore.Weighted
+	work    *rate.Limiter
 
 	mu      sync.Mutex // guards the following field
 	streams map[peer.ID]int
@@ -51,6 +58,7 @@ type Server struct {
 // Attach answers requests until detach is called.
 func (s *Server) Attach() (detach func()) {
 	s.reading = semaphore.NewWeighted(1)
+	s.work = rate.NewLimiter(hashRateMax, hashRateMax)
 	s.streams = make(map[peer.ID]int)
 	s.Host.SetStreamHandler(Protocol, func(stream network.Stream) {
 		if s.answer(stream) != nil {
@@ -102,7 +110,7 @@ func (s *Server) endingFor(ctx context.Context, to peer.ID, c cid.Cid) []byte {
 		return encode(nil)
 	}
 	defer s.reading.Release(1)
-	if !s.MayServe(to, c) {
+	if s.work.WaitN(ctx, lookupSize) != nil || !s.MayServe(to, c) {
 		return encode(nil)
 	}
 
@@ -111,6 +119,7 @@ func (s *Server) endingFor(ctx context.Context, to peer.ID, c cid.Cid) []byte {
 	if err != nil || !s.MayServe(to, c) {
 		return encode(nil)
 	}
+	s.work.ReserveN(time.Now(), b.Size()) // the next lookup waits for it
 	return encode(b.RawData())
 }
 
