@@ -12,6 +12,7 @@ type ask struct {
 	source.Ask
 	leaf      int
 	successor *link // to be asked once this peer has confirmed the cancel
+	revived   bool  // it had lapsed, and was not sent again
 }
 
 // ask asks the peer for a leaf, or expects it again if the peer still owes it.
@@ -32,6 +33,7 @@ func (m *Machine) ask(l *link, i int) {
 	r.asked++
 	r.src.Pending += a.Size
 	if l.lapsed[i] {
+		a.revived = true
 		delete(l.lapsed, i)
 	} else {
 		l.asking = append(l.asking, i)

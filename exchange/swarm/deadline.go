@@ -171,6 +171,12 @@ func (m *Machine) expireCancels(r *remote) {
 				r.record.faults++
 			}
 			m.cancelDelay.Unanswered(&a.Ask, &r.src)
+
+			// Peers whose answers are lost would take the leaf from each other for ever, and none would stall.
+			if a.revived && r.src.Partial == 0 && !r.src.Path.Busy {
+				m.takeBack(l, a)
+				continue
+			}
 			m.lapse(l, a)
 			if l.lapsed[a.leaf] && r.crawl.periods > 0 && l.d.fetch.need.has(a.leaf) { // it is in a race, which endRaces decides
 				m.ask(l, a.leaf)
