@@ -65,7 +65,7 @@ func comparisons() []comparison {
 		},
 		{
 			name: "gossip", doc: "broadcasts from random peers",
-			scenario: "gossip", peers: 100,
+			scenario: "gossip", peers: 100, values: map[string]string{"kinds": "true"},
 			rows: []metric{
 				{"delivery, p50, ms", "delivery_time_s", middle, 1e3, false},
 				{"delivery, p99, ms", "delivery_time_s", late99, 1e3, true},

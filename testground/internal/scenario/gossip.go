@@ -32,6 +32,7 @@ var gossip = Scenario{
 		{"degree", "10", "minimum connections per peer"},
 		{"messages", "20", "messages that random peers publish, one per second"},
 		{"size", "1024", "message size, bytes; above 64 KiB the topic is a plain one"},
+		{"kinds", "false", "true: also measure the bytes by kind of message; the rare kinds vary from run to run"},
 		rampParam, connsParam,
 	},
 	Run: runGossip,
@@ -167,6 +168,10 @@ func (g *spread) measure(before measure.Bytes, deliveries, size int) {
 	}
 	g.r.Measure.Add("sent_copies_per_delivery", at, -1, float64(now.Out-before.Out)/float64(max(size, 1))/n)
 	g.r.Measure.Add("messages_per_delivery", at, -1, float64(now.Writes-before.Writes)/n)
+	if g.r.Text("kinds") != "true" {
+		return
+	}
+
 	sizes := g.r.Net.PartSizes()
 	for _, kind := range []string{"message", "IHAVE", "IWANT", "IDONTWANT"} { // none is sent before the first broadcast
 		g.r.Measure.Add(strings.ToLower(kind)+"_copies_per_delivery", at, -1, float64(sizes[kind])/float64(max(size, 1))/n)
