@@ -57,6 +57,11 @@ type wire struct {
 func (w *wire) Protocols() []int            { return []int{ma.P_TCP, ma.P_QUIC_V1} }
 func (w *wire) CanDial(a ma.Multiaddr) bool { return isQUIC(a) || isTCP(a) }
 
+// DialWithUpdates hides the fabric's, which a host would prefer to Dial.
+func (w *wire) DialWithUpdates(ctx context.Context, to ma.Multiaddr, p peer.ID, _ chan<- transport.DialUpdate) (transport.CapableConn, error) {
+	return w.Dial(ctx, to, p)
+}
+
 func (w *wire) Dial(ctx context.Context, to ma.Multiaddr, p peer.ID) (transport.CapableConn, error) {
 	ip, err := netip.ParseAddr(to[0].Value())
 	if err != nil || !ip.Is4() {
