@@ -36,7 +36,7 @@ const (
 // Ten daemons on two cores miss the goal of a removal. They are bound by the processor, so the record counts in its time
 // for one signature check, and for each document.
 const (
-	removalRecord = 300
+	removalRecord = 110
 	removalNoise  = 0.3
 )
 
