@@ -19,7 +19,7 @@
 // Read topic.go first, which follows a message from Publish through validation. gossip.go configures and starts
 // pubsub, to which the package adds three things:
 //
-//   - Economy chooses recipients. An author floods as far as its uplink allows (flood.go), and announcements go to the
+//   - Recipient selection saves bytes. An author floods as far as its uplink allows (flood.go), and announcements go to the
 //     members that need them (announce.go) or are near (shortcut.go).
 //   - Discovery keeps members connected. The tracer reports members that come and go (presence.go), and a book on
 //     disk remembers a few of each topic (members.go). The discoverer redials them (discovery.go) and searches the

@@ -40,7 +40,7 @@ const (
 // Outages interrupt a line again and again. The zero value never does.
 type Outages struct{ Up, Down time.Duration }
 
-// Run cuts and mends a line until ctx ends, and leaves it mended.
+// Run takes a line down and up again until ctx ends, and leaves it up.
 func (o Outages) Run(ctx context.Context, setDown func(bool)) {
 	for o.Down > 0 && backoff.Sleep(ctx, o.Up) {
 		setDown(true)
