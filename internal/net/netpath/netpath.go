@@ -92,15 +92,6 @@ func measureAbove(c network.Conn) (rtt time.Duration, heard time.Time) {
 
 func leastKnown(a, b time.Duration) time.Duration { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
-// ArrivedSince returns the bytes of all protocols that the transports have received since an earlier estimate. They
-// count before a stream can read them. It is 0 without such counters, as through a relay.
-func (e Estimate) ArrivedSince(before Estimate) (size int64) {
-	for _, now := range e.conns {
-		size += now.stats.Received - before.readingOf(now.conn).stats.Received
-	}
-	return size
-}
-
 // MovedSince reports whether the path has carried data in either direction since an earlier estimate. An answer may
 // be queued behind that data.
 func (e Estimate) MovedSince(before Estimate) bool {
