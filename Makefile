@@ -309,8 +309,8 @@ converge:
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScattered$$' ./crdt/sequence -scattered.first $(FIRST) -scattered.edits $(call size,50000,10000000)
 	$(GO) test -count=1 -timeout 3h -v -run '^TestAuthorsApart$$' ./crdt -authors.first $(FIRST) -authors.edits $(call size,20000,1000000)
 	$(GO) test -count=1 -timeout 3h -v -run '^TestScatteredEdits$$' ./crdt/rope -rope.first $(FIRST) -rope.edits $(call size,100000,10000000)
-	$(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) -converge.schedules $(call size,50,100000) \
-		-converge.long $(call size,10,100000) -converge.intent $(call size,200,100000) -converge.values $(call size,60,2000) -converge.broken=$(call size,false,true)
+	GOGC=800 $(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) \
+		-converge.long $(call size,10,100000) -converge.values $(call size,60,2000) -converge.broken=$(call size,false,true)
 
 # Several versions of an app share a document. In the later runs one device is release 0.3.0 or 0.4.0, built from the git history.
 .PHONY: evolve

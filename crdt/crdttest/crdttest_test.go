@@ -40,7 +40,7 @@ func play(t *testing.T, count uint64, o crdttest.Options) {
 
 func TestSchedules(t *testing.T) { play(t, *schedules, crdttest.Options{}) }
 
-// A seed also decides the keys, whose source is global. So these schedules run on one processor; TestPrivateLong starts a
+// A seed also decides the keys, whose source is global. So these schedules run on one processor; TestLong starts a
 // process for each.
 func TestPrivateSchedules(t *testing.T) { crdttest.PlayPrivate(t, *first, *private) }
 

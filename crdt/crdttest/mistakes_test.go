@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/broken"
 )
 
-var long = flag.Uint64("converge.long", 0, "how many seeds for private documents, on all processors and with cached signatures")
+var long = flag.Uint64("converge.long", 0, "how many seeds of each kind of schedule, on all processors and with cached signatures")
 
 const (
 	view  = "crdt/internal/authority/view.go"
@@ -88,20 +88,31 @@ func TestPrivateBroken(t *testing.T) {
 	}
 }
 
-func TestPrivateLong(t *testing.T) {
+// TestLong plays many schedules with cached signatures. That cache and the source of keys are global, so each processor
+// gets a process of its own.
+func TestLong(t *testing.T) {
 	if *long == 0 {
 		t.Skip("set -converge.long")
 	}
-	files, processes := filesOf(t, broken.Bug{Name: "cached-signatures", Edits: cachedSignatures}), uint64(runtime.GOMAXPROCS(0))
-	var wg sync.WaitGroup
-	for i := range processes {
-		wg.Go(func() {
-			from, to := *long*i/processes, *long*(i+1)/processes
-			out, err := run(t, files, "TestPrivateSchedules", "-v", "-converge.first", fmt.Sprint(*first+from), "-converge.private", fmt.Sprint(to-from))
-			if t.Log(out); err != nil {
-				t.Error(err)
-			}
-		})
+	files := filesOf(t, broken.Bug{Name: "cached-signatures", Edits: cachedSignatures})
+	processes := uint64(runtime.GOMAXPROCS(0))
+
+	for _, kind := range []struct{ test, countFlag string }{
+		{"TestPrivateSchedules", "-converge.private"},
+		{"TestSchedules", "-converge.schedules"},
+		{"TestIntentSchedules", "-converge.intent"},
+	} {
+		var wg sync.WaitGroup
+		for i := range processes {
+			wg.Go(func() {
+				from, to := *long*i/processes, *long*(i+1)/processes
+				out, err := run(t, files, kind.test, "-v", "-cpu", "1", "-converge.first", fmt.Sprint(*first+from), kind.countFlag, fmt.Sprint(to-from))
+				t.Log(out)
+				if err != nil {
+					t.Errorf("%s: %v", kind.test, err)
+				}
+			})
+		}
+		wg.Wait()
 	}
-	wg.Wait()
 }
