@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
@@ -32,7 +33,22 @@ func newHost(t *testing.T, networkName string, options ...libp2p.Option) host.Ho
 	must.Succeed(t, err)
 	t.Cleanup(func() { h.Close() })
 	h.SetStreamHandler(nat.Member(networkName), func(s network.Stream) { s.Reset() })
+	awaitClaim(t, h, networkName)
 	return h
+}
+
+// awaitClaim waits until a host identifies itself as a member. Identify learns of a new handler in the background.
+func awaitClaim(t *testing.T, h host.Host, networkName string) {
+	t.Helper()
+	observer, err := libp2p.New(libp2p.NoListenAddrs)
+	must.Succeed(t, err)
+	defer observer.Close()
+	testbed.Await(t, time.Minute, "the claim of membership", func() bool {
+		must.Succeed(t, observer.Connect(t.Context(), infoOf(h)))
+		defer observer.Network().ClosePeer(h.ID())
+		claim, err := observer.Peerstore().FirstSupportedProtocol(h.ID(), nat.Member(networkName))
+		return err == nil && claim != ""
+	})
 }
 
 // newGuarded returns a host with a closed border, inside of which it answers echo.
