@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
 
@@ -77,7 +78,7 @@ func TestRecycling(t *testing.T) {
 			for i, c := range leaves {
 				gets.Go(func() error {
 					if i%keptEvery != 0 {
-						_, err := s.Get(recycle.Discarding(ctx, c), c)
+						_, err := adapter.Of(s).GetOnLoan(ctx, c, recycle.Discarding())
 						return err
 					}
 					b, err := s.Get(ctx, c)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
 )
@@ -20,6 +21,8 @@ import (
 // Session fetches related blocks, such as one DAG's: peers that had some are asked for the
 // rest. It implements [block.Getter] and [block.Prefetcher], and is safe for concurrent use.
 type Session struct {
+	adapterHandle
+
 	x      *Exchange
 	id     uint64
 	done   chan struct{} // closed when the session has ended
@@ -46,6 +49,12 @@ var (
 	_ block.Getter     = (*Session)(nil)
 	_ block.Prefetcher = (*Session)(nil)
 )
+
+// adapterAPI has the calls of a session that only the node needs, which gets it from adapter.Of.
+type adapterAPI struct{ s *Session }
+
+// adapterHandle keeps the name of the embedded field unexported.
+type adapterHandle = adapter.Handle[adapterAPI]
 
 // waiter is a Get, or a Prefetch, for which ch is nil.
 type waiter struct {
@@ -93,6 +102,7 @@ type result struct {
 // Session opens a session that lives until ctx ends.
 func (x *Exchange) Session(ctx context.Context) *Session {
 	s := &Session{x: x, id: x.nextID.Add(1), done: make(chan struct{}), ended: ctx.Err, from: make(map[peer.ID]int64)}
+	s.adapterHandle = adapter.NewHandle(adapterAPI{s})
 	x.mu.Lock()
 	x.sessions[s.id] = s
 	x.mu.Unlock()
@@ -118,6 +128,15 @@ func (s *Session) close() {
 // Get fetches a block from peers; the caller checks the store first. If no peer supplies it,
 // the error is a *[NotFoundError].
 func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	return s.get(ctx, c, nil)
+}
+
+// GetOnLoan is Get, but may give the bytes to loan, unless that is nil, and then returns the zero block.
+func (a adapterAPI) GetOnLoan(ctx context.Context, c cid.Cid, loan *recycle.Loan) (block.Block, error) {
+	return a.s.get(ctx, c, loan)
+}
+
+func (s *Session) get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (block.Block, error) {
 	if b, ok := block.Inline(c); ok {
 		return b, nil
 	}
@@ -128,7 +147,7 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	// Register the waiter before the want is posted, so that no delivery is missed. The block may also have arrived
 	// since the caller checked the store: it then awaits its Put, or has just been stored.
 	x := s.x
-	w := &waiter{s: s, ch: make(chan result, 1), loan: recycle.LoanOf(ctx, c)}
+	w := &waiter{s: s, ch: make(chan result, 1), loan: loan}
 	b, where, err := x.await(c, w)
 	if err != nil || where == blockUnsaved {
 		return b, err

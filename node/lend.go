@@ -43,8 +43,8 @@ func (n *Node) Lend(ctx context.Context, c cid.Cid) (data []byte, release func()
 // borrow is a [unixfs.Borrower], which reads a fetched leaf in the buffer in which it has arrived. A Get would turn
 // that into garbage.
 func (s *Session) borrow(ctx context.Context, c cid.Cid) (data []byte, release func(), _ error) {
-	ctx, loan := recycle.Borrowing(ctx, c)
-	b, err := s.Get(ctx, c)
+	loan := recycle.Borrowing()
+	b, err := s.get(ctx, c, loan)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -69,7 +69,13 @@ func (n *Node) newSession(ctx context.Context, public bool) *Session {
 }
 
 // Get returns the block. A corrupt stored block is fetched again like a missing one.
-func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error) {
+func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	return s.get(ctx, c, nil)
+}
+
+// get may give the bytes of a fetched block to loan, and then returns the zero block. loan must be nil unless c is raw,
+// because get reads the links of other blocks.
+func (s *Session) get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (_ block.Block, err error) {
 	if !c.Defined() {
 		return block.Block{}, fmt.Errorf("get block: %w", block.ErrUndefined)
 	}
@@ -98,7 +104,7 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 		s.trace.Missing(c)
 		s.fetchDAG(ctx)
 		file, inFile := errors.AsType[*inplace.FileError](err)
-		b, err = s.network.Get(ctx, c)
+		b, err = s.network.Get(ctx, c, loan)
 		if err != nil && inFile {
 			err = fmt.Errorf("%w (%w)", err, file)
 		}
@@ -113,10 +119,11 @@ func (s *Session) Get(ctx context.Context, c cid.Cid) (_ block.Block, err error)
 
 // await is Get for a caller that needs no bytes, which lets the exchange reuse their memory.
 func (s *Session) await(ctx context.Context, c cid.Cid) error {
-	if c.Type() == cid.Raw && !s.public { // otherwise Get itself reads them
-		ctx = recycle.Discarding(ctx, c)
+	var loan *recycle.Loan
+	if c.Type() == cid.Raw {
+		loan = recycle.Discarding()
 	}
-	_, err := s.Get(ctx, c)
+	_, err := s.get(ctx, c, loan)
 	return err
 }
 

@@ -4,7 +4,8 @@
 //	pin, err := adapter.Of(n).FindPin(ctx, root)
 //
 // The calls are the methods of node's type adapterAPI; `go doc -u ./node adapterAPI` lists them. A type parameter
-// carries that type, so they can use node's types although node imports this package.
+// carries that type, so they can use node's types although node imports this package. An exchange's session
+// gives the node its unexported calls in the same way.
 //
 // Invariant: no other module can reach the calls, since it can neither import Of nor name the method of a Handle.
 package adapter
@@ -23,7 +24,7 @@ func NewHandle[API any](api API) Handle[API] { return Handle[API]{api} }
 
 func (h Handle[API]) internalAPI() API { return h.api }
 
-// Of returns the internal API of a node. That of a public view has the view's access rule.
+// Of returns the internal API of a node or a session. That of a public view has the view's access rule.
 func Of[API any](node interface{ internalAPI() API }) API { return node.internalAPI() }
 
 // ErrMFSChanged means that the root of MFS is no longer the one that SetMFSRoot was to replace.

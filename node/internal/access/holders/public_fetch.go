@@ -99,7 +99,7 @@ func (f *publicFetch) getMissing(ctx context.Context, c cid.Cid) (block.Block, e
 	if likely := f.likelyHolders(); len(likely) > 0 {
 		asking.Go(func() { f.request(ctx, likely, []cid.Cid{c}) })
 	}
-	b, err := f.open.get(ctx, c)
+	b, err := f.open.get(ctx, c, nil)
 	if err == nil || ctx.Err() != nil {
 		return b, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -242,8 +243,9 @@ func (r *Reader) fallbackFor(ctx context.Context, c cid.Cid) *session {
 	return r.fallback
 }
 
-// Get fetches a block that the store lacks, or that Hides hides.
-func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+// Get fetches a block that the store lacks, or that Hides hides. It may give the bytes to loan, unless that is nil or
+// the fetch is public, and then returns the zero block.
+func (r *Reader) Get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (block.Block, error) {
 	if r.public != nil {
 		return r.public.get(ctx, c)
 	}
@@ -253,17 +255,17 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 		return block.Block{}, err
 	}
 	fallback := r.fallbackFor(ctx, c)
-	b, err := s.get(ctx, c)
+	b, err := s.get(ctx, c, loan)
 	// If the session's ticket has ended during the fetch, try again on a new session.
 	for i := 0; i < endedTicketsMax && errors.As(err, new(*refusal)) && r.retire(s); i++ {
 		if s, err = r.sessionFor(ctx, c); err != nil {
 			return b, err
 		}
-		b, err = s.get(ctx, c)
+		b, err = s.get(ctx, c, loan)
 	}
 
 	if fallback != nil && fallback != s && errors.Is(err, block.ErrNotFound) {
-		if b, err := fallback.get(ctx, c); err == nil { // it also finds holders that are not connected
+		if b, err := fallback.get(ctx, c, loan); err == nil { // it also finds holders that are not connected
 			return b, nil
 		}
 	}

@@ -15,8 +15,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
@@ -45,12 +47,12 @@ func (s *session) end(why error) {
 	s.cancel()
 }
 
-func (s *session) get(ctx context.Context, c cid.Cid) (block.Block, error) {
-	get := s.Get
+func (s *session) get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (block.Block, error) {
+	get := adapter.Of(s.Session).GetOnLoan
 	if s.wait != nil && s.ended.Load() == nil {
 		get = s.wait.get
 	}
-	b, err := get(ctx, c)
+	b, err := get(ctx, c, loan)
 	if why := s.ended.Load(); why != nil && err != nil && ctx.Err() == nil {
 		err = &refusal{*why}
 	}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
@@ -70,8 +72,8 @@ func (h *Holders) newWait(s *session, p redial.Patience, root func() cid.Cid) *w
 	return w
 }
 
-// get is the session's Get, repeated for as long as a source may come back.
-func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
+// get is the session's GetOnLoan, repeated for as long as a source may come back.
+func (w *wait) get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (block.Block, error) {
 	retried := false
 	return w.retry(ctx, c, func() (block.Block, error) {
 		if retried {
@@ -80,7 +82,7 @@ func (w *wait) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 			}
 		}
 		retried = true
-		return w.session.Get(ctx, c)
+		return adapter.Of(w.session).GetOnLoan(ctx, c, loan)
 	})
 }
 
