@@ -72,3 +72,33 @@ func TestSilentFirstServerCostsOneRoundTrip(t *testing.T) {
 		}
 	})
 }
+
+func TestHungServerCostsAProvideOneTimeout(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		var hangs atomic.Bool
+		var records atomic.Int64
+		n := l.amongServers(6, func(_ network.Stream, m *pb.Message) {
+			if len(m.ProviderPeers[0].Addrs) > 0 {
+				records.Add(1)
+			}
+		}, func(_, _ *pb.Message) {})
+		hung := l.standIn(l.evenKeys(1)[0])
+		answerAll(hung, func(*pb.Message) *pb.Message {
+			if hangs.Load() {
+				<-t.Context().Done()
+			}
+			return &pb.Message{CloserPeers: pb.RawPeerInfosToPBPeers([]peer.AddrInfo{l.light[0].info()})}
+		})
+		must.Do(n.host.Connect(t.Context(), hung.info()))
+		time.Sleep(5 * time.Second)
+
+		hangs.Store(true)
+		began := time.Now()
+		must.Succeed(t, n.Provide(t.Context(), cidOf(t, "x")))
+		testbed.Await(t, time.Second, "records", func() bool { return records.Load() >= 6 })
+		testbed.Await(t, time.Minute, "provide", func() bool { return n.Stats().ProvidesDone > 0 })
+		if took := time.Since(began); took > 11*time.Second {
+			t.Errorf("the provide has taken %v", took)
+		}
+	})
+}

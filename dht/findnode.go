@@ -2,6 +2,7 @@ package dht
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -35,8 +36,8 @@ func (d *DHT) ask(ctx context.Context, c *core, p peer.AddrInfo, request *pb.Mes
 	}
 	table := c.RoutingTable()
 	if err != nil {
-		mayHaveRefused := len(records) > 0 && connected(c, p.ID)
-		if ctx.Err() == nil && !mayHaveRefused {
+		isExcused := len(records) > 0 && mayHaveRefused(c, p.ID, err)
+		if ctx.Err() == nil && !isExcused {
 			table.RemovePeer(p.ID)
 		}
 		return nil, err
@@ -46,6 +47,11 @@ func (d *DHT) ask(ctx context.Context, c *core, p peer.AddrInfo, request *pb.Mes
 		_, _ = table.TryAddPeer(p.ID, asked, replaceable) // its bucket may be full
 	}
 	return answer, nil
+}
+
+// mayHaveRefused reports whether a failed request may mean that a live server has refused the record before it.
+func mayHaveRefused(c *core, p peer.ID, err error) bool {
+	return connected(c, p) && !errors.Is(err, context.DeadlineExceeded)
 }
 
 // namedIn returns the closer peers of an answer that a lookup may ask.

@@ -151,6 +151,9 @@ func (a *messageSender) use(ctx context.Context, p peer.ID, f func(network.Strea
 	if s := a.take(to); s != nil && a.try(ctx, to, s, f) == nil {
 		return nil
 	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	s, err := a.host.NewStream(ctx, p, a.protocols...)
 	if err != nil {
 		return err
@@ -171,7 +174,7 @@ func (a *messageSender) try(ctx context.Context, to *peerState, s network.Stream
 func useOrReset(ctx context.Context, s network.Stream, use func() error) error {
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	err := use()
-	if !stop() && err == nil {
+	if !stop() { // the reset has caused any error
 		err = ctx.Err()
 	}
 	if err != nil {

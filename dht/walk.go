@@ -219,7 +219,7 @@ func (w *walk) begin(to *candidate) func(context.Context) reply {
 		if withRecord {
 			answer, err := w.dht.ask(ctx, w.core, info, request, w.record)
 			// A server that refuses the record resets the stream, and may still point the way.
-			if err == nil || !connected(w.core, info.ID) {
+			if err == nil || !mayHaveRefused(w.core, info.ID, err) {
 				return reply{from: to, request: request, answer: answer, hasRecord: err == nil}
 			}
 		}
