@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -10,35 +9,51 @@ import (
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	pb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 // An announcement (IHAVE) lets a member outside the mesh ask for a message (IWANT) that its own mesh has not brought.
-// Stock gossipsub announces everything to a share of all members, most of which never ask. Here announcements follow the
-// need: a member that has asked gets all of them for a while, and each other member gets an occasional probe. No
-// member's probes depend on the number of others, so Sybils cannot crowd it out.
+// Stock gossipsub announces everything to a share of all members, most of which never ask. Here announcements follow two
+// signs of need:
+//
+//   - A healthy mesh brings a message several times. One that has come only once is rare, and is announced to all.
+//   - A needy member (need.go) hears of every message.
+//
+// Neither depends on the number of other members, so Sybils cannot crowd an honest one out.
 
 const (
-	// probeGapMax is the longest time between two probes of a member. A quieter topic announces every message to all.
-	probeGapMax = time.Minute
-	// needTime is how long a request counts. It exceeds probeGapMax, so that a member without a mesh misses nothing.
-	needTime = 2 * probeGapMax
+	// announceRound is the time between two looks for announcements that are due.
+	announceRound = 250 * time.Millisecond
+	// A member ignores announcements after ten control RPCs in a second, and the answer to its request is one too.
+	// This pace allows four, which leaves room for the heartbeat's.
+	announceGap   = 400 * time.Millisecond
+	announceBurst = 2
 
 	// An announcement waits until the mesh has had its chance, or members would ask for messages that are on their way.
-	// That takes up to a round for a small message, and the time of a large one at spreadRate.
-	announceRound = 250 * time.Millisecond
+	// That takes about a hop between continents, and the time of a large message at spreadRate.
+	spreadTimeMin = 150 * time.Millisecond
+	spreadTimeMax = cacheTime / 2
 	spreadRate    = 100_000 // bytes per second
-	spreadTimeMax = offerTime - 2*announceRound
 	// offerTime is the age up to which a message is announced. pubsub must still have it when the request comes.
-	offerTime = cacheTime / 2
+	offerTime = cacheTime - 2*time.Second
 
-	// recentMax limits the messages that await an announcement or a request. pubsub's own gossip covers any others.
-	recentMax = 4096
+	// recentMax limits the recent messages of one topic. A member asks for no more at once.
+	recentMax = 5000
 	// idSizeMax limits their IDs in bytes, since an author chooses the length of its sequence numbers.
 	idSizeMax = 128
+)
+
+// spread says how far a message seems to have got.
+type spread uint8
+
+const (
+	rare spread = iota
+	common
 )
 
 // recent is a message that pubsub still has in its cache.
@@ -47,109 +62,148 @@ type recent struct {
 	author, via peer.ID
 	arrived     time.Time
 	due         time.Time // for its announcement
+	spread      spread
 }
 
 // announcer holds the recent messages, and announces each when it is due.
 type announcer struct {
 	host   host.Host
 	tracer *tracer
-	wake   chan struct{} // holds a token when recent has gained a message
+	wake   chan struct{} // holds a token while there are recent messages
 	large  chan recent   // see shortcut.go
+	pace   *rate.Limiter
 
-	mu     sync.Mutex // guards recent
-	recent []recent
+	mu     sync.Mutex                    // guards recent
+	recent map[string]map[string]*recent // by topic and ID
 }
 
-// add schedules the announcement of a valid message.
-func (a *announcer) add(m *pb.Message, via peer.ID) {
-	id := pubsub.DefaultMsgIdFn(m)
-	if len(id) > idSizeMax {
-		return
+func newAnnouncer(h host.Host, y *tracer) *announcer {
+	return &announcer{
+		host:   h,
+		tracer: y,
+		wake:   make(chan struct{}, 1),
+		large:  make(chan recent, 1),
+		pace:   rate.NewLimiter(rate.Every(announceGap), announceBurst),
+		recent: make(map[string]map[string]*recent),
 	}
-	spreadTime := min(time.Duration(len(m.Data))*time.Second/spreadRate, spreadTimeMax)
-	now := time.Now()
-	message := recent{topic: m.GetTopic(), id: id, author: peer.ID(m.From), via: via, arrived: now, due: now.Add(spreadTime)}
-	if len(m.Data) >= largeSize {
-		a.addLarge(message)
-	}
+}
+
+// add schedules the announcement of a valid message. Beyond the limits, it has only the mesh and pubsub's own gossip.
+func (a *announcer) add(m *pb.Message, via peer.ID, spread spread) {
+	topic, id := m.GetTopic(), pubsub.DefaultMsgIdFn(m)
+	spreadTime := min(spreadTimeMin+time.Duration(len(m.Data))*time.Second/spreadRate, spreadTimeMax)
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.recent) < recentMax {
-		a.recent = append(a.recent, message)
-		notify.Send(a.wake)
+	if len(id) > idSizeMax || len(a.recent[topic]) >= recentMax {
+		a.tracer.unsent.Add(1)
+		return
 	}
+
+	now := time.Now()
+	message := recent{topic: topic, id: id, author: peer.ID(m.From), via: via, arrived: now, due: now.Add(spreadTime), spread: spread}
+	if a.recent[topic] == nil {
+		a.recent[topic] = make(map[string]*recent)
+	}
+	a.recent[topic][id] = &message
+	notify.Send(a.wake)
+
+	if len(m.Data) >= largeSize && spread == rare {
+		a.addLarge(message)
+	}
+}
+
+// addCopy notes that a message has arrived again. Sybils in the mesh could echo a message that they forward to nobody
+// else. So one of the two senders must be a peer that this one has chosen.
+func (a *announcer) addCopy(m *pb.Message, via peer.ID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	first := a.recent[m.GetTopic()][pubsub.DefaultMsgIdFn(m)]
+	if first == nil || first.spread == common || first.via == via {
+		return
+	}
+	for _, sender := range []peer.ID{first.via, via} {
+		if sender != first.author && a.hasDialled(sender) {
+			first.spread = common
+		}
+	}
+}
+
+func (a *announcer) hasDialled(p peer.ID) bool {
+	isOutbound := func(c network.Conn) bool { return c.Stat().Direction == network.DirOutbound }
+	return slices.ContainsFunc(a.host.Network().ConnsToPeer(p), isOutbound)
 }
 
 // run announces in rounds while there are recent messages.
 func (a *announcer) run(ctx context.Context, out *batcher) {
 	var lastRound time.Time
 	for notify.Wait(ctx, a.wake) && backoff.Sleep(ctx, announceRound) {
-		byTopic, now := a.takeStock()
-		announcements := make(rpcs)
-		for _, topic := range sorted(byTopic) {
-			a.announce(announcements, topic, byTopic[topic], lastRound)
+		now := time.Now()
+		announcements := a.round(lastRound, now)
+		if len(announcements) > 0 && a.pace.Wait(ctx) == nil {
+			out.sendControl(ctx, announcements)
 		}
 		lastRound = now
-		out.sendControl(ctx, announcements)
 	}
 }
 
-// takeStock drops the expired messages, and returns those that are due by now, or were before.
-func (a *announcer) takeStock() (byTopic map[string][]recent, now time.Time) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	now = time.Now()
-	a.recent = slices.DeleteFunc(a.recent, func(m recent) bool { return now.Sub(m.arrived) > offerTime })
-	if len(a.recent) > 0 {
-		notify.Send(a.wake)
-	}
+// round returns the announcements that have become due since the last round.
+func (a *announcer) round(lastRound, now time.Time) rpcs {
+	announcements := make(rpcs)
+	byTopic := a.takeDue(now)
+	for _, topic := range sorted(byTopic) {
+		all := byTopic[topic]
+		slices.SortFunc(all, func(m, n recent) int { return m.arrived.Compare(n.arrived) })
+		fresh := slices.DeleteFunc(slices.Clone(all), func(m recent) bool { return m.due.Before(lastRound) })
 
-	byTopic = make(map[string][]recent)
-	for _, m := range a.recent {
-		if m.due.Before(now) {
-			byTopic[m.topic] = append(byTopic[m.topic], m)
-		}
-	}
-	return byTopic, now
-}
-
-// announce adds one topic's announcements to those of a round.
-func (a *announcer) announce(announcements rpcs, topic string, all []recent, lastRound time.Time) {
-	fresh := slices.DeleteFunc(slices.Clone(all), func(m recent) bool { return m.due.Before(lastRound) })
-	own := slices.DeleteFunc(slices.Clone(fresh), func(m recent) bool { return m.author != a.host.ID() })
-
-	a.tracer.eachLazy(topic, func(p peer.ID, member *membership, asked time.Time) {
-		now := time.Now()
-		wasNeedy := member.isNeedy
-		member.isNeedy = now.Sub(asked) < needTime
-
-		var ids []string
-		switch {
-		case member.isNeedy && !wasNeedy: // it may have missed others before it asked for one
-			ids = idsFor(p, all)
-		case member.isNeedy:
-			ids = idsFor(p, fresh)
-		case now.After(member.nextProbe):
-			ids = idsFor(p, fresh)
-			if len(ids) > len(own) { // the flood may have brought it those
-				member.nextProbe = now.Add(rand.N(probeGapMax))
+		for _, member := range a.tracer.audience(topic) {
+			candidates := fresh
+			if !member.asked.since.Before(lastRound) { // it may have missed others before it asked for one
+				candidates = all
 			}
-		default: // no other member may have these
-			ids = idsFor(p, own)
+			announcements.addIHave(member.id, topic, a.choose(member, candidates))
 		}
-		announcements.addIHave(p, topic, ids)
-	})
+	}
+	return announcements
 }
 
-// idsFor returns the IDs of the messages that a member may lack.
-func idsFor(p peer.ID, messages []recent) (ids []string) {
-	for _, m := range messages {
-		if m.author != p && m.via != p {
-			ids = append(ids, m.id)
+// choose returns the IDs to announce to a member.
+func (a *announcer) choose(member listener, candidates []recent) (ids []string) {
+	for _, m := range candidates {
+		if !member.needs(m) {
+			continue
+		}
+		ids = append(ids, m.id)
+		if member.awaitsProbe && m.author != a.host.ID() { // the flood may have brought it an own message
+			a.tracer.noteProbe(member.id, m.topic)
 		}
 	}
 	return ids
+}
+
+// takeDue returns the messages that are due by now, or were before, and then forgets the expired ones.
+func (a *announcer) takeDue(now time.Time) map[string][]recent {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	byTopic := make(map[string][]recent)
+	for topic, messages := range a.recent {
+		for id, m := range messages {
+			if m.due.Before(now) {
+				byTopic[topic] = append(byTopic[topic], *m)
+			}
+			if now.Sub(m.arrived) > offerTime {
+				delete(messages, id)
+			}
+		}
+		if len(messages) == 0 {
+			delete(a.recent, topic)
+		}
+	}
+
+	if len(a.recent) > 0 {
+		notify.Send(a.wake)
+	}
+	return byTopic
 }
 
 func (r rpcs) addIHave(to peer.ID, topic string, ids []string) {
@@ -162,39 +216,4 @@ func (r rpcs) addIHave(to peer.ID, topic string, ids []string) {
 	}
 	control := r[to].Control
 	control.Ihave = append(control.Ihave, &pb.ControlIHave{TopicID: &topic, MessageIDs: ids})
-}
-
-// membership is the announcer's record of one peer in one topic.
-type membership struct {
-	nextProbe time.Time
-	isNeedy   bool // in the last round
-}
-
-// eachLazy visits the members of a topic that are outside the mesh, with the time of their last request. It resets the
-// records of the others, so that a pruned member is probed at once.
-func (y *tracer) eachLazy(topic string, visit func(p peer.ID, member *membership, asked time.Time)) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	for p, a := range y.peers {
-		member, in := a.topics[topic]
-		if !in {
-			continue
-		}
-		if a.isEager(topic) {
-			member = membership{}
-		} else {
-			visit(p, &member, a.asked)
-		}
-		a.topics[topic] = member
-	}
-}
-
-// noteRequest records that a peer has asked for a message.
-func (y *tracer) noteRequest(from peer.ID) {
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	if a, known := y.peers[from]; known {
-		a.asked = time.Now()
-		y.peers[from] = a
-	}
 }

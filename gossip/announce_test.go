@@ -2,6 +2,9 @@ package gossip
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -94,25 +97,130 @@ func TestFloodFitsTheUplink(t *testing.T) {
 	}
 }
 
-func TestOnlyMembersInNeedGetEveryAnnouncement(t *testing.T) {
-	pairOf(t, func(t *testing.T, g, _ *Gossip) {
-		must.Get(g.Filter("served", true, "news"))
-		must.Get(g.Filter("needy", true, "news"))
-		g.tracer.noteRequest("needy")
+func TestAnnouncementsFollowTheNeed(t *testing.T) {
+	const author, dialled, inbound, otherInbound = 1, 2, 3, 4
+	needy, everyone := []peer.ID{"asked", "denied", "grafted"}, []peer.ID{"asked", "denied", "grafted", "served"}
+	for name, c := range map[string]struct {
+		senders []int
+		want    []peer.ID
+	}{
+		"one copy":                     {[]int{dialled}, everyone},
+		"two from one peer":            {[]int{dialled, dialled}, everyone},
+		"echoes of strangers":          {[]int{author, inbound, otherInbound}, everyone},
+		"a second from a dialled peer": {[]int{author, dialled}, needy},
+		"the first from one":           {[]int{dialled, inbound}, needy},
+	} {
+		t.Run(name, func(t *testing.T) {
+			groupOf(t, 5, func(t *testing.T, all []*Gossip) {
+				g := all[0]
+				dial(t, all[inbound].host, g.host)
+				dial(t, all[otherInbound].host, g.host)
+				dial(t, g.host, all[author].host)
+				dial(t, g.host, all[dialled].host)
+				for _, p := range append(everyone, "meshed") {
+					must.Get(g.Filter(p, true, "news"))
+				}
+				g.tracer.Graft("meshed", "news")
+				g.tracer.noteRequest("served")
+				time.Sleep(needTime)
+				g.tracer.noteRequest("asked")
+				g.tracer.noteDenials("denied", []*pb.ControlPrune{{TopicID: new("news")}})
 
-		const messages = 100
-		got := make(map[peer.ID]int)
-		for range messages {
-			lastRound := time.Now()
-			time.Sleep(time.Second)
-			announcements := make(rpcs)
-			g.announcer.announce(announcements, "news", []recent{{id: "id", due: lastRound}}, lastRound)
-			for p := range announcements {
-				got[p]++
-			}
+				for i := range recentMax + 1 { // a busy topic takes nothing from the others
+					g.announcer.add(&pb.Message{Topic: new("busy"), Seqno: fmt.Append(nil, i)}, "", rare)
+				}
+				m := &pb.Message{Topic: new("news"), From: []byte(all[author].host.ID())}
+				g.announcer.add(m, all[c.senders[0]].host.ID(), rare)
+				for _, sender := range c.senders[1:] {
+					g.announcer.addCopy(m, all[sender].host.ID())
+				}
+				g.tracer.Graft("grafted", "news")
+				time.Sleep(announceRound)
+
+				if got := sorted(g.announcer.round(time.Time{}, time.Now())); !slices.Equal(got, c.want) {
+					t.Errorf("%#v hear of the message, want %#v", got, c.want)
+				}
+				if slices.ContainsFunc(g.tracer.audience("news"), func(l listener) bool { return l.awaitsProbe }) {
+					t.Error("a member awaits a second probe")
+				}
+			})
+		})
+	}
+}
+
+func TestLargeMessageBeforeTheFirstMesh(t *testing.T) {
+	groupOf(t, 11, func(t *testing.T, all []*Gossip) {
+		members := attachStock(t, all)
+		time.Sleep(300 * time.Millisecond)
+		must.Do(members[0].publish(t.Context(), make([]byte, 500_000)))
+		allReceive(t, members, 1, cacheTime)
+	})
+}
+
+// attachStock returns the first peer's subscriber, and a stock one for each other peer, connected to the first.
+func attachStock(t *testing.T, all []*Gossip) []subscriber {
+	hub := all[0]
+	members := []subscriber{ownSubscriber(hub)}
+	var dials sync.WaitGroup
+	for _, g := range all[1:] {
+		members = append(members, stockSubscriber(must.Get(pubsub.NewGossipSub(t.Context(), g.host, pubsub.WithFloodPublish(true)))))
+		hub.host.Peerstore().RecordLatency(g.host.ID(), 40*time.Millisecond)
+		dials.Go(func() { dial(t, g.host, hub.host) })
+	}
+	dials.Wait()
+	return members
+}
+
+// The first author reaches every member itself, so none has asked for anything when the second needs the hub.
+func TestMemberThatWasServedHearsOfTheNextMessage(t *testing.T) {
+	groupOf(t, 17, func(t *testing.T, all []*Gossip) {
+		members := attachStock(t, all)
+		for _, g := range all[3:] {
+			dial(t, g.host, all[1].host)
 		}
-		if got["needy"] != messages || got["served"] < 2 || got["served"] > messages/5 {
-			t.Errorf("of %d messages, %d are announced to the needy member, and %d to the other", messages, got["needy"], got["served"])
+		time.Sleep(5 * time.Second)
+		must.Do(members[1].publish(t.Context(), []byte("first")))
+		allReceive(t, members, 1, time.Second)
+
+		all[1].host.Close()
+		time.Sleep(2 * time.Second)
+		must.Do(members[2].publish(t.Context(), []byte("second")))
+		allReceive(t, members[2:], 1, time.Second)
+	})
+}
+
+func TestShortcutsLeaveRoomForTheRounds(t *testing.T) {
+	groupOf(t, 11, func(t *testing.T, all []*Gossip) {
+		members := attachStock(t, all)
+		time.Sleep(5 * time.Second)
+		const messages = 30
+		for range messages {
+			must.Do(members[1].publish(t.Context(), make([]byte, largeSize)))
+			time.Sleep(50 * time.Millisecond)
+		}
+		allReceive(t, members, messages, cacheTime)
+	})
+}
+
+func TestShortcutsGoToTheNearestMembersThatLackAMessage(t *testing.T) {
+	groupOf(t, 7, func(t *testing.T, all []*Gossip) {
+		g := all[0]
+		var members []peer.ID
+		for _, other := range all[1:] {
+			dial(t, g.host, other.host)
+			must.Get(g.Filter(other.host.ID(), true, "news"))
+			members = append(members, other.host.ID())
+		}
+		must.Get(g.Filter("unmeasured", true, "news"))
+		for i, p := range members {
+			g.host.Peerstore().RecordLatency(p, time.Duration(1+i)*time.Millisecond)
+		}
+		g.tracer.Graft(members[2], "news")
+		time.Sleep(time.Second)
+
+		got := g.announcer.nearest(recent{topic: "news", author: members[0], via: members[1], arrived: time.Now()})
+		if want := members[3:5]; !slices.Equal(got, want) {
+			t.Errorf("the shortcuts go to %v, want %v", got, want)
 		}
 	})
 }

@@ -41,9 +41,7 @@ func (b *batcher) send(ctx context.Context, batch *pubsub.MessageBatch, choose f
 
 // sendControl sends RPCs that hold no message, unless ctx ends first.
 func (b *batcher) sendControl(ctx context.Context, control rpcs) {
-	if len(control) > 0 {
-		_ = b.send(ctx, new(pubsub.MessageBatch), func(rpcs) rpcs { return control }) // gossipsub refuses no batch
-	}
+	_ = b.send(ctx, new(pubsub.MessageBatch), func(rpcs) rpcs { return control }) // gossipsub refuses no batch
 }
 
 // scheduler is the pubsub.RPCScheduler of one batch.

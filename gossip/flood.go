@@ -41,11 +41,12 @@ func (g *Gossip) flood(proposed rpcs) rpcs {
 	for i, p := range append(eager, lazy...) {
 		isAffordable := g.floodBudget.AllowN(time.Now(), size)
 		if !isAffordable && i >= required {
-			g.announcer.add(message, g.host.ID())
-			break
+			g.announcer.add(message, g.host.ID(), rare)
+			return chosen
 		}
 		chosen[p] = rpc
 	}
+	g.announcer.add(message, g.host.ID(), common) // pubsub may yet drop the copy of a slow member
 	return chosen
 }
 

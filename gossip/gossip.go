@@ -175,8 +175,7 @@ func New(h host.Host, o Options) (*Gossip, error) {
 	}
 	prefix := "/p2pnode/" + o.Network + "/"
 	y := newTracer(prefix, fault.Tee(o.OnFault, fault.Only(fault.GossipInvalid, o.Invalid)))
-	announcer := &announcer{host: h, tracer: y, wake: make(chan struct{}, 1), large: make(chan recent, largeMax)}
-	y.onMessage = announcer.add
+	y.announcer = newAnnouncer(h, y)
 	return &Gossip{
 		host:       h,
 		o:          o,
@@ -184,7 +183,7 @@ func New(h host.Host, o Options) (*Gossip, error) {
 		tracer:     y,
 		discoverer: newDiscoverer(h, o, y),
 		streams:    newStreams(h, y),
-		announcer:  announcer,
+		announcer:  y.announcer,
 		started:    make(chan struct{}),
 		ended:      make(chan struct{}),
 		topics:     make(map[string]*Topic),
@@ -373,7 +372,7 @@ type Stats struct {
 	Duplicate   uint64 `json:"duplicate"`   // messages seen before
 	Rejected    uint64 `json:"rejected"`    // messages with an invalid signature, size or content
 	Undelivered uint64 `json:"undelivered"` // messages dropped because a subscriber was slow
-	Unsent      uint64 `json:"unsent"`      // RPCs dropped because a peer was slow
+	Unsent      uint64 `json:"unsent"`      // RPCs dropped because a peer was slow, or a topic too busy
 }
 
 // Stats may be called at any time.

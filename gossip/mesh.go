@@ -16,7 +16,8 @@ const (
 // meshParams returns gossipsub's default parameters with a few changes.
 //
 // Each peer in a mesh costs a copy of every message. By default a mesh grows to twice its size before it is pruned,
-// and here hardly at all. The heartbeat's gossip goes to one peer, since announce.go serves those in need.
+// and here hardly at all. The heartbeat's gossip only has to find a member whose own mesh has failed, since
+// announce.go serves it from its first request on. So that gossip goes to few peers, but to more in a crowd of Sybils.
 //
 // Opportunistic grafting (see scoreGraftBelow) runs each second instead of each minute. Until there are messages,
 // scores cannot show which peers forward them, and then a better mesh is urgent.
@@ -26,7 +27,7 @@ func meshParams() pubsub.GossipSubParams {
 	p.Dlo = meshSize - 2
 	p.Dhi = meshSize + 1
 	p.Dlazy = 1
-	p.GossipFactor = 0
+	p.GossipFactor = 0.04
 
 	p.HeartbeatInterval /= 2
 	p.OpportunisticGraftTicks = 2

@@ -43,11 +43,6 @@ func (g *Gossip) dropRestartEffects(from peer.ID, rpc *pubsub.RPC) error {
 	return nil
 }
 
-// SendRPC notes the backoffs that this peer imposes.
-func (y *tracer) SendRPC(rpc *pubsub.RPC, to peer.ID) {
-	y.noteBackoffs(to, rpc.GetControl().GetPrune())
-}
-
 func (y *tracer) noteBackoffs(p peer.ID, prunes []*pb.ControlPrune) {
 	longest := uint64(pubsub.GossipSubPruneBackoff / time.Second)
 	y.mu.Lock()

@@ -19,8 +19,6 @@ const (
 	largeSize = 16 << 10
 	// shortcuts is how many members get that announcement. Each may cost a copy.
 	shortcuts = 2
-	// largeMax is how many messages wait for it. Further ones have only the mesh and the ordinary announcement.
-	largeMax = 16
 )
 
 func (a *announcer) addLarge(m recent) {
@@ -40,23 +38,22 @@ func (a *announcer) runShortcuts(ctx context.Context, out *batcher) {
 			for _, p := range a.nearest(m) {
 				announcements.addIHave(p, m.topic, []string{m.id})
 			}
-			out.sendControl(ctx, announcements)
+			if len(announcements) > 0 && a.pace.Allow() { // the rounds come first
+				out.sendControl(ctx, announcements)
+			}
 		}
 	}
 }
 
 // nearest returns the members outside the mesh with the shortest round trips, of those that may lack a message.
 func (a *announcer) nearest(m recent) []peer.ID {
-	var members []peer.ID
-	a.tracer.eachLazy(m.topic, func(p peer.ID, _ *membership, _ time.Time) { members = append(members, p) })
-
 	roundTrips := make(map[peer.ID]time.Duration)
-	for _, p := range members {
-		if rtt := netpath.Of(a.host, p).MinRTT; rtt > 0 && p != m.author && p != m.via {
-			roundTrips[p] = rtt
+	for _, member := range a.tracer.audience(m.topic) {
+		if rtt := netpath.Of(a.host, member.id).MinRTT; rtt > 0 && member.needs(m) {
+			roundTrips[member.id] = rtt
 		}
 	}
-	members = sorted(roundTrips)
+	members := sorted(roundTrips)
 	slices.SortStableFunc(members, func(p, q peer.ID) int { return cmp.Compare(roundTrips[p], roundTrips[q]) })
 	return members[:min(len(members), shortcuts)]
 }

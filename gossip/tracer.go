@@ -25,7 +25,7 @@ const peersMax = 8192
 type tracer struct {
 	prefix    string     // of this network's topics; those of other networks are ignored
 	onFault   fault.Func // may be nil
-	onMessage func(m *pb.Message, via peer.ID)
+	announcer *announcer
 
 	delivered, duplicate, rejected, undelivered, unsent atomic.Uint64
 
@@ -42,14 +42,14 @@ type tracer struct {
 // peerState is the tracer's record of one peer.
 type peerState struct {
 	protocol protocol.ID
-	asked    time.Time             // for a message, the last time
+	asked    need                  // by its requests for messages
 	topics   map[string]membership // its subscriptions
-	meshes   map[string]struct{}   // topics in whose mesh it is
+	meshes   map[string]time.Time  // when it entered the mesh, by topic
 	left     map[string]time.Time  // when it unsubscribed from topics of this peer
 }
 
 func newPeerState() peerState {
-	return peerState{topics: make(map[string]membership), meshes: make(map[string]struct{}), left: make(map[string]time.Time)}
+	return peerState{topics: make(map[string]membership), meshes: make(map[string]time.Time), left: make(map[string]time.Time)}
 }
 
 var (
@@ -162,7 +162,7 @@ func (y *tracer) Graft(p peer.ID, topic string) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	if a, known := y.peers[p]; known {
-		a.meshes[topic] = struct{}{}
+		a.meshes[topic] = time.Now()
 	}
 }
 
@@ -176,7 +176,7 @@ func (y *tracer) Prune(p peer.ID, topic string) {
 // DeliverMessage counts another peer's message, and passes it on.
 func (y *tracer) DeliverMessage(m *pubsub.Message) {
 	y.delivered.Add(1)
-	y.onMessage(m.Message, m.ReceivedFrom)
+	y.announcer.add(m.Message, m.ReceivedFrom, rare)
 }
 
 // RejectMessage counts, and reports the sender if it is certainly at fault: see Options.OnFault.
@@ -195,8 +195,19 @@ func (y *tracer) RejectMessage(m *pubsub.Message, reason string) {
 	}
 }
 
-// DuplicateMessage counts.
-func (y *tracer) DuplicateMessage(*pubsub.Message) { y.duplicate.Add(1) }
+// DuplicateMessage counts a further copy, and passes it on.
+func (y *tracer) DuplicateMessage(m *pubsub.Message) {
+	y.duplicate.Add(1)
+	y.announcer.addCopy(m.Message, m.ReceivedFrom)
+}
+
+// SendRPC notes this peer's PRUNEs.
+func (y *tracer) SendRPC(rpc *pubsub.RPC, to peer.ID) {
+	if prunes := rpc.GetControl().GetPrune(); len(prunes) > 0 {
+		y.noteBackoffs(to, prunes)
+		y.noteDenials(to, prunes)
+	}
+}
 
 // DropRPC counts.
 func (y *tracer) DropRPC(*pubsub.RPC, peer.ID) { y.unsent.Add(1) }
