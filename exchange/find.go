@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -124,19 +123,16 @@ func (x *Exchange) connect(ctx context.Context, p peer.ID) error {
 	return x.negotiate(ctx, p)
 }
 
-// holePunchTime is how long NewStream may wait for a direct connection to replace one through a limited relay. It
-// covers a failed hole punch and the next attempt.
-const holePunchTime = 8 * time.Second
-
 // negotiate finds a common protocol with a connected peer that libp2p has not identified. libp2p gives identify up
 // for good after a few seconds, and a peer that serves a crowd takes longer to answer.
 func (x *Exchange) negotiate(ctx context.Context, p peer.ID) error {
-	ctx, cancel := netpath.WithTimeout(ctx, x.host, p, dialTime)
-	defer cancel()
-	if x.host.Network().Connectedness(p) == network.Limited { // traffic on the relay is no sign of a hole
-		ctx, cancel = context.WithTimeout(ctx, netpath.Of(x.host, p).Timeout(holePunchTime))
-		defer cancel()
+	var cancel context.CancelFunc
+	if x.host.Network().Connectedness(p) == network.Limited { // NewStream awaits a hole, of which traffic on the relay is no sign
+		ctx, cancel = context.WithTimeout(ctx, redial.PunchLimit(x.host, p))
+	} else {
+		ctx, cancel = netpath.WithTimeout(ctx, x.host, p, dialTime)
 	}
+	defer cancel()
 
 	s, err := x.host.NewStream(ctx, p, protocols...)
 	if err != nil && x.host.Network().Connectedness(p) == network.Limited {

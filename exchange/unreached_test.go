@@ -2,6 +2,7 @@ package exchange_test
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -42,4 +44,31 @@ func TestGoneReceiverDoesNotHideTheCause(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
+}
+
+func TestFetchAwaitsTheThirdHolePunch(t *testing.T) {
+	inWorld(t, 40*time.Millisecond, func(w *world) {
+		seed, h := w.host(20*mbit, 20*mbit, libp2p.EnableRelay()), w.host(100*mbit, 100*mbit, libp2p.EnableRelay())
+		store := blockstore.NewMem()
+		root := file(t, store, 1, 1000, 1000)
+		w.run(seed, exchange.Options{Store: store})
+		issuer := peer.AddrInfo{ID: seed.ID(), Addrs: []ma.Multiaddr{place(w, seed)}}
+		x := w.run(h, exchange.Options{Finder: only{issuer}})
+
+		punched := make(chan error)
+		time.AfterFunc(14*time.Second, func() {
+			punched <- seed.Connect(network.WithForceDirectDial(w.ctx, "punch"), peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()})
+		})
+		_, err := x.Session(w.ctx).Get(w.ctx, root)
+		if err := errors.Join(err, <-punched); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// only names one provider.
+type only struct{ provider peer.AddrInfo }
+
+func (f only) FindProviders(context.Context, cid.Cid) iter.Seq2[peer.AddrInfo, error] {
+	return func(yield func(peer.AddrInfo, error) bool) { yield(f.provider, nil) }
 }

@@ -30,8 +30,9 @@ const (
 	// dialTime bounds a silent dial. Handshakes repeat their first packet ever more rarely, so a new dial notices sooner
 	// than an old one that the path is back.
 	dialTime = 5 * time.Second
-	// punchTime is how long a limited connection is left for hole punching. Only a new one starts another punch.
-	punchTime = 10 * time.Second
+	// punchTime is how long a limited connection is left for hole punching: libp2p's three attempts of 5 s, and their
+	// rendezvous. Only a new connection starts further ones, and only once those have ended.
+	punchTime = 18 * time.Second
 	// relaysMax is how many relays of one peer are probed or redialled: the peer chooses its addresses.
 	relaysMax = 4
 )
@@ -67,14 +68,14 @@ func DialOver(ctx context.Context, h host.Host, p peer.AddrInfo, path netpath.Es
 // DropUnpunched closes the limited connections to a peer whose hole punch has failed, so that the next dial starts another.
 func DropUnpunched(h host.Host, p peer.ID) {
 	for _, c := range h.Network().ConnsToPeer(p) {
-		if c.Stat().Limited && time.Since(c.Stat().Opened) > punchLimit(h, p) {
+		if c.Stat().Limited && time.Since(c.Stat().Opened) > PunchLimit(h, p) {
 			_ = c.Close() // it is of no use either way
 		}
 	}
 }
 
-// punchLimit returns punchTime, or more on a long path.
-func punchLimit(h host.Host, p peer.ID) time.Duration {
+// PunchLimit returns how long to wait for a hole punch with a peer.
+func PunchLimit(h host.Host, p peer.ID) time.Duration {
 	return max(punchTime, handshakeTrips*netpath.Of(h, p).RTT)
 }
 

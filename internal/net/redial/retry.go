@@ -69,7 +69,7 @@ func unsent(err error) bool {
 
 // Direct waits for hole punching if only a limited relay leads to a peer. The error is dialerr.ErrNoHole or that of ctx.
 func Direct(ctx context.Context, h host.Host, p peer.ID) error {
-	for end := time.Now().Add(punchLimit(h, p)); h.Network().Connectedness(p) == network.Limited; {
+	for end := time.Now().Add(PunchLimit(h, p)); h.Network().Connectedness(p) == network.Limited; {
 		if time.Now().After(end) {
 			return dialerr.ErrNoHole
 		}
