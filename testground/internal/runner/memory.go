@@ -23,6 +23,7 @@ const (
 	connsYoung  = 30    // beyond the high watermark, since new ones are not trimmed
 	connsTopic  = 30    // for each tenfold of a topic's members, who all announce themselves at once
 	gossipTimes = 1.4   // factor for connections that carry gossipsub's streams
+	cachedItems = 8     // messages of a topic, one a second, that each member keeps for requests
 	quicTimes   = 2.2   // factor for peers and connections that use real QUIC
 	copies      = 2.6   // of a peer's data: the data itself, and uncollected garbage
 	thriftShare = 0.65  // of the memory at gcPercentMax that remains at gcPercentMin
@@ -55,6 +56,7 @@ func (j Job) nodesMB() float64 {
 
 	conns, limit, heldMB, n := connsFew, math.MaxInt, j.Scenario.PeerMB, float64(j.Peers)
 	perConnMB := connMB
+	items := 1.0 // files or messages that a peer holds
 	burst := 0.0 // connections that are too young for any limit
 	for _, p := range params {
 		v := p.Default
@@ -68,6 +70,7 @@ func (j Job) nodesMB() float64 {
 			conns = max(conns, connsMany)
 			burst = connsTopic * math.Log10(float64(j.Peers))
 			perConnMB = gossipTimes * connMB
+			items = cachedItems
 		case "conns":
 			if kept, err := strconv.Atoi(v); err == nil && kept > 0 {
 				limit = 3*kept + connsYoung
@@ -88,7 +91,7 @@ func (j Job) nodesMB() float64 {
 			if v == "provider" {
 				heldMB = searchMB
 			}
-		case "size": // of a file that every peer may end up storing
+		case "size": // of a file or a message that every peer may end up storing
 			if size, err := strconv.ParseFloat(v, 64); err == nil && size > 0 {
 				heldMB = copies * size / megabyte
 			}
@@ -100,7 +103,7 @@ func (j Job) nodesMB() float64 {
 	if j.medium() == sim.NameQUIC {
 		each *= quicTimes
 	}
-	return baseMB + n*(each+heldMB)
+	return baseMB + n*(each+items*heldMB)
 }
 
 // Memory per peer must be bounded. A run that takes more than memoryTimes its estimate plus memoryMore counts as a
