@@ -102,7 +102,12 @@ func (x *Exchange) dial(ctx context.Context, p peer.ID) swap.DialFailed {
 	err := x.dials.Acquire(ctx, 1)
 	if err == nil {
 		redial.DropUnpunched(x.host, p)
-		err = redial.Twice(ctx, x.host, p, func(ctx context.Context) error { return x.connect(ctx, p) })
+		err = redial.Twice(ctx, x.host, p, func(attempt context.Context) error {
+			if err := x.connect(attempt, p); err != nil {
+				return err
+			}
+			return x.negotiate(ctx, p) // a second attempt may be too short for a hole punch
+		})
 		x.dials.Release(1)
 	}
 
@@ -113,19 +118,20 @@ func (x *Exchange) dial(ctx context.Context, p peer.ID) swap.DialFailed {
 	return swap.DialFailed{Peer: p, Err: err} // of no effect if refresh found it up
 }
 
-// connect connects to a peer and finds out which version of bitswap it speaks.
+// connect makes one attempt to connect to a peer.
 func (x *Exchange) connect(ctx context.Context, p peer.ID) error {
 	dial, cancel := redial.Within(ctx, x.host, p, dialTime)
 	defer cancel()
-	if err := x.host.Connect(dial, peer.AddrInfo{ID: p}); err != nil || x.speaks(p, protocols) != "" {
-		return netpath.Err(dial, err)
-	}
-	return x.negotiate(ctx, p)
+	return netpath.Err(dial, x.host.Connect(dial, peer.AddrInfo{ID: p}))
 }
 
-// negotiate finds a common protocol with a connected peer that libp2p has not identified. libp2p gives identify up
+// negotiate finds a common protocol with a connected peer, unless identify has. libp2p gives identify up
 // for good after a few seconds, and a peer that serves a crowd takes longer to answer.
 func (x *Exchange) negotiate(ctx context.Context, p peer.ID) error {
+	if x.speaks(p, protocols) != "" {
+		return nil
+	}
+
 	var cancel context.CancelFunc
 	if x.host.Network().Connectedness(p) == network.Limited { // NewStream awaits a hole, of which traffic on the relay is no sign
 		ctx, cancel = context.WithTimeout(ctx, redial.PunchLimit(x.host, p))

@@ -89,7 +89,7 @@ func (x *Exchange) relocate(ctx context.Context, p peer.ID) bool {
 		}
 		tried = append(tried, fresh...)
 		x.host.Peerstore().AddAddrs(p, fresh, addrTime)
-		if x.connect(ctx, p) == nil {
+		if x.connect(ctx, p) == nil && x.negotiate(ctx, p) == nil {
 			return true
 		}
 	}
