@@ -174,8 +174,8 @@ func (a *announcer) choose(member listener, candidates []recent) (ids []string) 
 			continue
 		}
 		ids = append(ids, m.id)
-		if member.awaitsProbe && m.author != a.host.ID() { // the flood may have brought it an own message
-			a.tracer.noteProbe(member.id, m.topic)
+		if member.isNeedy() && m.author != a.host.ID() { // the flood may have brought it an own message
+			a.tracer.noteProbe(member.id, m)
 		}
 	}
 	return ids

@@ -123,6 +123,7 @@ func TestAnnouncementsFollowTheNeed(t *testing.T) {
 				g.tracer.Graft("meshed", "news")
 				g.tracer.noteRequest("served")
 				time.Sleep(needTime)
+				g.tracer.noteProbe("served", recent{topic: "news", arrived: time.Now()})
 				g.tracer.noteRequest("asked")
 				g.tracer.noteDenials("denied", []*pb.ControlPrune{{TopicID: new("news")}})
 
@@ -140,12 +141,34 @@ func TestAnnouncementsFollowTheNeed(t *testing.T) {
 				if got := sorted(g.announcer.round(time.Time{}, time.Now())); !slices.Equal(got, c.want) {
 					t.Errorf("%#v hear of the message, want %#v", got, c.want)
 				}
-				if slices.ContainsFunc(g.tracer.audience("news"), func(l listener) bool { return l.awaitsProbe }) {
+				if slices.ContainsFunc(g.tracer.audience("news"), func(l listener) bool { return l.denied }) {
 					t.Error("a member awaits a second probe")
 				}
 			})
 		})
 	}
+}
+
+// A member with a mute mesh must not depend on luck again after each silence of its topic.
+func TestNeedOutlastsASilence(t *testing.T) {
+	pairOf(t, func(t *testing.T, g, _ *Gossip) {
+		must.Get(g.Filter("victim", true, "news"))
+		hearsAfterASilence := func() bool {
+			time.Sleep(2 * needTime)
+			message := recent{topic: "news", id: "1", arrived: time.Now(), spread: common}
+			return len(g.announcer.choose(g.tracer.audience("news")[0], []recent{message})) == 1
+		}
+
+		for range 2 {
+			g.tracer.noteRequest("victim")
+			if !hearsAfterASilence() {
+				t.Fatal("a member that asked for the last message does not hear of the next")
+			}
+		}
+		if hearsAfterASilence() {
+			t.Error("a member that has stopped asking still hears of common messages")
+		}
+	})
 }
 
 func TestLargeMessageBeforeTheFirstMesh(t *testing.T) {

@@ -9,7 +9,8 @@ import (
 )
 
 // A member is needy for a while after it has asked for a message. One that is denied a place in the mesh may have no
-// other source, so it is probed: it hears of the next message, and can ask for that.
+// other source, so it is probed: it hears of the next message, and can ask for that. A need ends with such a probe too, so
+// that it outlasts a silence in the topic.
 
 // needTime is how long a request counts. A member without a mesh grafts again after a minute, and is then probed anew.
 const needTime = 2 * time.Minute
@@ -42,22 +43,25 @@ func (y *tracer) noteDenials(to peer.ID, prunes []*pb.ControlPrune) {
 	topics := y.peers[to].topics
 	for _, prune := range prunes {
 		if _, in := topics[prune.GetTopicID()]; in {
-			topics[prune.GetTopicID()] = membership{awaitsProbe: true}
+			topics[prune.GetTopicID()] = membership{denied: true}
 		}
 	}
 }
 
 // noteProbe records that a member hears of a message which it may lack.
-func (y *tracer) noteProbe(p peer.ID, topic string) {
+func (y *tracer) noteProbe(p peer.ID, m recent) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	if _, in := y.peers[p].topics[topic]; in {
-		y.peers[p].topics[topic] = membership{}
+	if _, in := y.peers[p].topics[m.topic]; in {
+		y.peers[p].topics[m.topic] = membership{probed: m.arrived}
 	}
 }
 
 // membership is the record of one peer in one topic.
-type membership struct{ awaitsProbe bool }
+type membership struct {
+	denied bool      // it has been pruned since its last probe
+	probed time.Time // the arrival of the message of that probe
+}
 
 // listener is a member as the announcer sees it at one moment.
 type listener struct {
@@ -88,6 +92,8 @@ func (l listener) needs(m recent) bool {
 	case !l.grafted.IsZero(): // the mesh has brought it only the later messages
 		return !m.arrived.After(l.grafted)
 	default:
-		return m.spread == rare || l.awaitsProbe || m.arrived.Before(l.asked.until)
+		return m.spread == rare || l.isNeedy()
 	}
 }
+
+func (l listener) isNeedy() bool { return l.denied || l.probed.Before(l.asked.until) }
