@@ -23,7 +23,7 @@ func (x *Exchange) Ask(ctx context.Context, p peer.ID, c cid.Cid) (has bool, err
 	if !x.mayName(p, c) {
 		return false, fmt.Errorf("ask %s for %s: %w", p, c, errNotPermitted)
 	}
-	if x.connected(p) && x.speaks(p, protocols) == "" {
+	if x.connected(p) {
 		// A connection exists a round trip before the host knows the peer's protocols.
 		if err := x.negotiate(ctx, p); err != nil {
 			return false, fmt.Errorf("ask %s for %s: %w: %w", p, c, ErrNotHeard, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/blockstore"
@@ -55,6 +56,7 @@ func TestFetchAwaitsTheThirdHolePunch(t *testing.T) {
 		issuer := peer.AddrInfo{ID: seed.ID(), Addrs: []ma.Multiaddr{place(w, seed)}}
 		x := w.run(h, exchange.Options{Finder: only{issuer}})
 
+		seed.SetStreamHandler(holepunch.Protocol, func(s network.Stream) { s.Reset() })
 		punched := make(chan error)
 		time.AfterFunc(14*time.Second, func() {
 			punched <- seed.Connect(network.WithForceDirectDial(w.ctx, "punch"), peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()})

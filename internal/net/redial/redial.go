@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multistream"
 
@@ -33,6 +34,8 @@ const (
 	// punchTime is how long a limited connection is left for hole punching: libp2p's three attempts of 5 s, and their
 	// rendezvous. Only a new connection starts further ones, and only once those have ended.
 	punchTime = 18 * time.Second
+	// punchOfferTime replaces it for a peer that does not offer hole punching. It may still dial back, or learn its address.
+	punchOfferTime = 8 * time.Second
 	// relaysMax is how many relays of one peer are probed or redialled: the peer chooses its addresses.
 	relaysMax = 4
 )
@@ -76,7 +79,11 @@ func DropUnpunched(h host.Host, p peer.ID) {
 
 // PunchLimit returns how long to wait for a hole punch with a peer.
 func PunchLimit(h host.Host, p peer.ID) time.Duration {
-	return max(punchTime, handshakeTrips*netpath.Of(h, p).RTT)
+	limit := punchOfferTime
+	if offered, _ := h.Peerstore().SupportsProtocols(p, holepunch.Protocol); len(offered) > 0 { // none on an error
+		limit = punchTime
+	}
+	return max(limit, handshakeTrips*netpath.Of(h, p).RTT)
 }
 
 func relaysOf(addrs []ma.Multiaddr) (relays []peer.ID) {
