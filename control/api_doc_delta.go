@@ -96,6 +96,10 @@ func docEditDelta(ctx context.Context, r *request, d *doccache.Doc) (any, error)
 	if err := delta.UnmarshalJSON(e.body); err != nil {
 		return nil, fmt.Errorf("read delta: %w", err)
 	}
+	latest, err := d.At(ctx, "")
+	if err != nil {
+		return nil, err
+	}
 
 	// The delta's positions refer to the base version, so it is applied in Func, which receives that version.
 	var applied Applied
@@ -113,7 +117,7 @@ func docEditDelta(ctx context.Context, r *request, d *doccache.Doc) (any, error)
 		if err != nil {
 			return nil, err
 		}
-		return docvalue.WithKeys(base, draft)
+		return docvalue.WithKeys(base, draft, latest.Root)
 	}
 	err = e.run(ctx, d, &applied)
 	return applied, err

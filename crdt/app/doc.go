@@ -240,20 +240,30 @@ func (d *Doc[T]) edit(ctx context.Context, e doctree.Edit, f func(*T) error) (Ve
 	if f == nil {
 		return "", fmt.Errorf("edit %s: the function is nil", d.doc.ID())
 	}
+	latest, err := d.trees.At(ctx, "")
+	if err != nil {
+		return "", err
+	}
+
 	e.Formats = declared(d.codec.formats)
-	e.Func = func(root *docvalue.Node) (*docvalue.Node, error) { return edited(d.codec, root, f) }
+	e.Func = func(root *docvalue.Node) (*docvalue.Node, error) { return editedBehind(d.codec, root, latest.Root, f) }
 	v, err := d.trees.Edit(ctx, e)
 	return Version(v), err
 }
 
 // edited returns the copy of a root that has the changes of f.
 func edited[T any](c *codec, root *docvalue.Node, f func(*T) error) (*docvalue.Node, error) {
+	return editedBehind(c, root, root, f)
+}
+
+// editedBehind is edited for a root that may be older than the latest.
+func editedBehind[T any](c *codec, root, latest *docvalue.Node, f func(*T) error) (*docvalue.Node, error) {
 	shown := withoutNames(root)
 	v := c.value(shown)
 	if err := f(v.Addr().Interface().(*T)); err != nil {
 		return nil, err
 	}
-	draft, err := docvalue.WithKeys(shown, encode(c, shown, v))
+	draft, err := docvalue.WithKeys(shown, encode(c, shown, v), latest)
 	if err != nil {
 		return nil, err
 	}

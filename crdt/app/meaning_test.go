@@ -49,6 +49,23 @@ func TestValuesSurviveJSON(t *testing.T) {
 	failsWith(t, err, app.ErrValue)
 }
 
+// A page uploads a picture, and may embed it before it has seen the version that stores it.
+func TestAnEmbedMayNameAnAttachmentNewerThanItsBase(t *testing.T) {
+	type note struct {
+		Picture app.Blob
+		Body    app.RichText
+	}
+	ctx, d := create[note](t)
+	onScreen := update(ctx, d, func(n *note) { check(n.Body.Set("lake\n")) })
+	picture := must(d.Attach(ctx, strings.NewReader("GIF89a"), "lake.gif"))
+	update(ctx, d, func(n *note) { n.Picture = picture })
+
+	must(d.Edit(ctx, onScreen, func(n *note) error { return n.Body.Apply(app.Delta{{Embed: map[string]any{"picture": picture}}}) }))
+	if got := must(d.Read(ctx)).Value; got.Picture != picture || got.Body.Delta()[0].Embed == nil {
+		t.Errorf("the note is %v, want the picture and its embed", got)
+	}
+}
+
 func TestAReaderMayMigrate(t *testing.T) {
 	ctx, p := patient(t), newChores(t)
 	reader := must(app.Join[chores](ctx, device(t, ""), must(p.ann.Invite(ctx, app.Read)), "doc"))

@@ -83,11 +83,13 @@ func checkMimics(old, v *Node) error {
 
 // WithKeys returns an edited copy in which each attachment has its key. A missing key is taken from the base, or from
 // another value of the copy. Without one the edit is refused, since no member could open the file. The same holds for a
-// new embed or format that names an attachment: only an ordinary value keeps the key and the content.
-func WithKeys(base, draft *Node) (*Node, error) {
+// new embed or format that names an attachment: only an ordinary value keeps the key and the content. For these
+// the latest version counts too, since an editor may embed an upload before it has seen the version that stores it.
+func WithKeys(base, draft, latest *Node) (*Node, error) {
 	k := keyring{
-		inBase:  sync.OnceValue(base.keyedAttachments),
-		inDraft: sync.OnceValue(draft.keyedAttachments),
+		inBase:   sync.OnceValue(base.keyedAttachments),
+		inDraft:  sync.OnceValue(draft.keyedAttachments),
+		inLatest: sync.OnceValue(latest.keyedAttachments),
 	}
 	return k.complete(nil, base, draft)
 }
@@ -102,10 +104,10 @@ func (n *Node) keyedAttachments() map[cid.Cid]commit.Blob {
 	return byRoot
 }
 
-// A keyring finds the keys of attachments by their roots. It walks the base and the draft only when a key is missing,
+// A keyring finds the keys of attachments by their roots. It walks a version only when a key is missing,
 // so the cost of other edits stays in proportion to their changes.
 type keyring struct {
-	inBase, inDraft func() map[cid.Cid]commit.Blob
+	inBase, inDraft, inLatest func() map[cid.Cid]commit.Blob
 }
 
 func (k keyring) find(root cid.Cid) (commit.Blob, bool) {
@@ -203,10 +205,13 @@ func (k keyring) checkMarks(path []string, base, draft *Node) error {
 	return nil
 }
 
-// unknownIn searches decoded JSON for an attachment whose key neither the base nor the draft has.
+// unknownIn searches decoded JSON for an attachment whose key none of the three versions has.
 func (k keyring) unknownIn(v any) (commit.Blob, bool) {
 	if b, ok := AttachmentIn(v); ok {
 		_, known := k.find(b.Root)
+		if !known {
+			_, known = k.inLatest()[b.Root]
+		}
 		return b, !known
 	}
 
