@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -30,8 +31,8 @@ const (
 	informantsMax = 3
 	// searchTimeout bounds the search for a member. A DHT lookup behind a home router takes that long.
 	searchTimeout = 30 * time.Second
-	// syncSearchTimeout is how long Sync looks for members when none is connected.
-	syncSearchTimeout = 8 * time.Second
+	// SilenceMax is how long a caller waits for a member that does not answer.
+	SilenceMax = 8 * time.Second
 )
 
 // dialler drives the schedule of dials for one Run.
@@ -157,7 +158,7 @@ func (d *Doc) Reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
 		return nil
 	}
 	if m.o.Locator != nil && len(c.Neighbours(connected)) == 0 {
-		ctx, cancel := context.WithTimeout(ctx, syncSearchTimeout)
+		ctx, cancel := context.WithTimeout(ctx, SilenceMax)
 		defer cancel()
 		var dials sync.WaitGroup
 		remembered := c.Neighbours(func(a commit.Author) bool { return len(m.o.Addresses.Get(a)) > 0 })
@@ -177,13 +178,20 @@ func (d *Doc) Reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
 }
 
 // Search looks for a member that is not connected, which may be at the addresses of p. Without a Locator it does nothing.
+// A member that answers gets the time that its handshake or hole punch needs.
 func (m *Mesh) Search(ctx context.Context, device commit.Author, p peer.AddrInfo) error {
 	if m.o.Locator == nil || redial.Connected(m.o.Station.Host, p.ID) {
 		return nil
 	}
-	search, cancel := context.WithTimeout(ctx, syncSearchTimeout)
+	unremembered := m.o.Addresses.Remember(ctx, p)
+
+	search, cancel := redial.Within(ctx, m.o.Station.Host, p.ID, SilenceMax)
 	defer cancel()
-	return errors.Join(m.o.Addresses.Remember(ctx, p), m.locate(search, mesh.Dial{To: device, Search: true}))
+	err := netpath.Err(search, m.locate(search, mesh.Dial{To: device, Search: true}))
+	if m.o.Station.Host.Network().Connectedness(p.ID) == network.Limited {
+		err = redial.Direct(ctx, m.o.Station.Host, p.ID)
+	}
+	return errors.Join(unremembered, err)
 }
 
 // NoDial returns a context whose streams use existing connections only, so that the dialler alone schedules dials.

@@ -182,11 +182,12 @@ func (m *reporter) Dial(ctx context.Context) {
 func (m *reporter) KeepAlive(ctx context.Context) { m.of.spaces.mesh.KeepAlive(ctx, m.device) }
 
 func (m *reporter) Ask(ctx context.Context) (online bool) {
+	dialled := time.Now()
 	if m.of.depth == AbsentToo {
 		m.Dial(ctx)
 	}
-	if !m.isConnected() {
-		return false
+	if !m.isConnected() { // a search outlasts SilenceMax only if the member has answered
+		return ctx.Err() != nil && time.Since(dialled) > meshsync.SilenceMax
 	}
 
 	began := time.Now()
