@@ -28,6 +28,7 @@ type PendingDoc struct {
 
 // WorkspaceStatus says whether all documents have the members of their workspace, on this node.
 type WorkspaceStatus struct {
+	// Complete means that no document is pending, and no removal is void.
 	Complete bool         `json:"complete"`
 	Pending  []PendingDoc `json:"pending"`
 	// LostWork is as in Doc, for all documents. A removal leaves it out.
@@ -216,6 +217,7 @@ func fullStatusOf(ctx context.Context, w *replica.Workspace, pending []replica.P
 		return status, err
 	}
 	status.VoidRemovals = convert(void, memberOf)
+	status.Complete = status.Complete && len(void) == 0
 
 	lost, err := w.Index().LostWork(ctx)
 	if !lost.Empty() {

@@ -88,7 +88,8 @@ func workspaceStatusCommand(a *app) *cobra.Command {
 			return a.settled(args[0], s, err)
 		})
 	cmd.Long = "Print \"complete\" if all documents have the workspace's members on this node. Otherwise print\n" +
-		"\"pending ID NEED NAME\" for each that has not, and exit with 3."
+		"\"pending ID NEED NAME\" for each that has not, and exit with 3. So does \"void DEVICE ROLE\", for a member\n" +
+		"whose removal or demotion by this device a concurrent change of members has voided."
 	return cmd
 }
 
@@ -114,17 +115,29 @@ func (a *app) settled(workspace string, s control.WorkspaceStatus, err error) er
 	if err != nil {
 		return err
 	}
-	for _, m := range s.VoidRemovals {
-		a.Warn("your removal or demotion of %s is void: after a concurrent change of members, that device has the role %s and reads on; "+
-			"ask a higher role to repeat it", m.Author, m.Role)
-	}
 	a.noteLostWork(control.Doc{ID: workspace, LostWork: s.LostWork})
-	return cmp.Or(a.Result(s, func() error { return a.printPending(s) }), incomplete(workspace, s))
+	return cmp.Or(a.Result(s, func() error { return a.printPending(s) }), voided(s.VoidRemovals), incomplete(workspace, s))
+}
+
+// voided returns the error for removals that have not held, or nil.
+func voided(members []control.Member) error {
+	if len(members) == 0 {
+		return nil
+	}
+	m := members[0]
+	return &control.Error{Code: control.CodePartial,
+		Message: fmt.Sprintf("your removal or demotion of %s is void: after a concurrent change of members, that device has the role %s and reads on", m.Author, m.Role),
+		Hint:    "ask a higher role to repeat it; to keep the member, that role lowers the member's role and raises it again: p2pnode workspace role WORKSPACE MEMBER ROLE"}
 }
 
 func (a *app) printPending(s control.WorkspaceStatus) error {
 	if s.Complete {
 		return a.Println("complete")
+	}
+	for _, m := range s.VoidRemovals {
+		if err := a.Println("void", m.Author, m.Role); err != nil {
+			return err
+		}
 	}
 	for _, d := range s.Pending {
 		if err := a.Println("pending", d.ID, d.Need, cmp.Or(d.Name, "-")); err != nil {
