@@ -21,6 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/doc/doccache"
 	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/doc/pagefiles"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
@@ -108,6 +109,7 @@ func specificClasses() []class {
 		{CodeUsage, "to list the workspaces: p2pnode workspace ls", false, is(replica.ErrInWorkspace, replica.ErrNoWorkspace)},
 		{CodeUsage, "that is the list of a workspace; to edit one of its documents, name it as WORKSPACE/NAME; to change the list: p2pnode workspace add, rename or unlist", false, is(crdt.ErrReserved)},
 		{CodeUsage, "to delete it with all its documents: p2pnode workspace forget WORKSPACE", false, is(replica.ErrHasDocs)},
+		{CodeCorrupt, "", false, is(pagefiles.ErrMalformed)},
 		// Keepers
 		{CodeFull, "the edits are safe on this node; repeat the command when the keeper has room", true, is(replica.ErrQuota)},
 		{CodeAuth, "to print this device's peer ID: p2pnode id", false, is(replica.ErrNotServed)},

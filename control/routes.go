@@ -210,6 +210,11 @@ func (s *server) memberRoutes() []route {
 		{"POST", "workspace/settle", s.events(s.onWorkspace(workspaceSettle))},
 		{"POST", "workspace/keeper/wait", s.events(s.onWorkspace(workspaceWaitKept))},
 		{"POST", "workspace/forget", s.events(s.onWorkspace(workspaceForget))},
+		// api_workspace_files.go
+		{"POST", "workspace/copy", s.events(s.onWorkspace(s.workspaceCopy))},
+		{"POST", "doc/copy", s.events(s.docCopy)},
+		{"GET", "workspace/export", s.data(s.workspaceExport)},
+		{"POST", "workspace/import", s.upload(s.onWorkspace(s.workspaceImport))},
 		// api_device.go
 		{"POST", "device/link", s.events(with(flag("internet"), s.deviceLink))},
 		{"POST", "device/join", s.events(checked(s.deviceJoin))},

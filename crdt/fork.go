@@ -2,6 +2,7 @@ package crdt
 
 import (
 	"crypto/ed25519"
+	"fmt"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -25,25 +26,34 @@ func (d *Doc) Fork(key ed25519.PrivateKey, g Genesis) ([]block.Block, Head, erro
 	if err != nil {
 		return nil, Head{}, err
 	}
-	return d.copyTo(first, head, key, g.Wall)
+	return d.copyTo([]block.Block{first}, head, key, g.Wall)
 }
 
 // ForkPrivate is Fork for a private copy, which is how a document of version 1 is migrated. The copy does not name
 // its source, whose ID would let any keeper read it.
 func (d *Doc) ForkPrivate(key ed25519.PrivateKey, g PrivateGenesis) ([]block.Block, Head, error) {
-	if err := d.core.History.CheckSealed("fork"); err != nil {
-		return nil, Head{}, err
-	}
 	first, head, err := CreatePrivate(key, g)
 	if err != nil {
 		return nil, Head{}, err
 	}
-	return d.copyTo(first, head, key, g.Wall)
+	return d.ForkOnto(key, g.Wall, []block.Block{first}, head)
 }
 
-// copyTo returns the commits of a new document that begins with first and has the content of d.
-func (d *Doc) copyTo(first block.Block, head Head, key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, error) {
-	blocks, last, err := fork.Copy(d.core, d.texts, first, history.Head(head), key, wall)
+// ForkOnto is Fork for a copy that has a beginning already: its first commit, and any changes of its members, with their
+// head. The result starts with those.
+func (d *Doc) ForkOnto(key ed25519.PrivateKey, wall uint64, beginning []block.Block, head Head) ([]block.Block, Head, error) {
+	if err := d.core.History.CheckSealed("fork"); err != nil {
+		return nil, Head{}, err
+	}
+	if len(beginning) == 0 {
+		return nil, Head{}, fmt.Errorf("fork %s: the copy lacks its first commit: %w", d.ID(), ErrMissing)
+	}
+	return d.copyTo(beginning, head, key, wall)
+}
+
+// copyTo returns the commits of a new document that has a beginning and the content of d.
+func (d *Doc) copyTo(beginning []block.Block, head Head, key ed25519.PrivateKey, wall uint64) ([]block.Block, Head, error) {
+	blocks, last, err := fork.Copy(d.core, d.texts, beginning, history.Head(head), key, wall)
 	return blocks, Head(last), err
 }
 

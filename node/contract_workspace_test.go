@@ -23,6 +23,7 @@ func workspaceMethods() []method {
 		{"replica.Replica.CreateWorkspace", varies, func(*fixture) []any { return []any{"", replica.PrivateOptions{Recovery: newCard()}} }},
 		{"replica.Replica.Workspace", varies, func(f *fixture) []any { return []any{f.newWorkspace().Index().Name()} }},
 		{"replica.Replica.Workspaces", varies, nil},
+		{"replica.Workspace.Copy", varies, func(f *fixture) []any { return []any{must.Get(f.newWorkspace().Open(f.t.Context(), "plan")), ""} }},
 		{"replica.Workspace.Create", varies, with("")},
 		{"replica.Workspace.Docs", varies, nil},
 		{"replica.Workspace.Forget", varies, nil},

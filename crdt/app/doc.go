@@ -42,9 +42,14 @@ func Create[T any](ctx context.Context, a *App, name string) (*Doc[T], error) {
 	if err != nil {
 		return nil, err
 	}
+	return adopt(ctx, a, doc, c, secret, (*Doc[T]).begin)
+}
+
+// adopt opens and prepares a new document with its recovery key. It forgets one that fails, since no caller gets that key.
+func adopt[T any](ctx context.Context, a *App, doc *replica.Doc, c *codec, secret string, prepare func(*Doc[T], context.Context) error) (*Doc[T], error) {
 	d, err := open[T](ctx, a, doc, c)
 	if err == nil {
-		d.recovery, err = secret, d.begin(ctx)
+		d.recovery, err = secret, prepare(d, ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, a.docs.Forget(context.WithoutCancel(ctx), doc.ID().String()))
@@ -60,6 +65,11 @@ func (d *Doc[T]) begin(ctx context.Context) error {
 	if err != nil || d.doc.Workspace() != nil { // a workspace has brought its keepers
 		return err
 	}
+	return d.addKeepers(ctx)
+}
+
+// addKeepers adds those of Options.Keepers.
+func (d *Doc[T]) addKeepers(ctx context.Context) error {
 	brief, cancel := briefly(ctx)
 	defer cancel()
 	for _, keeper := range d.app.keepers {

@@ -90,12 +90,19 @@ func (d *Doc) Fork(ctx context.Context, name string, heads ...commit.ID) (*Doc, 
 // The error is [crdt.ErrLocked] if the copy would lack commits that still wait for their key.
 func (d *Doc) ForkPrivate(ctx context.Context, name string, o PrivateOptions, heads ...commit.ID) (*Doc, error) {
 	return d.fork(ctx, name, heads, true, func(core *crdt.Doc) ([]block.Block, crdt.Head, error) {
-		// A removed member receives no more keys, and may copy the readable part.
-		if core.Locked() > 0 && (core.Role(d.replica.author) > commit.None || len(core.View()) == 0) {
-			return nil, crdt.Head{}, fmt.Errorf("fork %s: this device cannot read %d commits: %w", d.id, core.Locked(), crdt.ErrLocked)
+		if err := d.checkReadable(core); err != nil {
+			return nil, crdt.Head{}, err
 		}
 		return core.ForkPrivate(d.replica.o.Key, d.replica.privateGenesis(o))
 	})
+}
+
+// checkReadable refuses a fork that would lack commits. A removed member receives no more keys, and may copy the readable part.
+func (d *Doc) checkReadable(core *crdt.Doc) error {
+	if core.Locked() > 0 && (core.Role(d.replica.author) > commit.None || len(core.View()) == 0) {
+		return fmt.Errorf("fork %s: this device cannot read %d commits: %w", d.id, core.Locked(), crdt.ErrLocked)
+	}
+	return nil
 }
 
 // fork stores the commits that write makes of a version.

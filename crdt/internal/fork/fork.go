@@ -21,10 +21,12 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
-// Copy returns the commits of a new document that begins with first and has the content of d, and their head.
-func Copy(d *core.Doc, texts *richtext.Texts, first block.Block, head history.Head, key ed25519.PrivateKey, wall uint64) ([]block.Block, history.Head, error) {
-	to := core.New(head.ID, commit.AuthorOf(key), nil)
-	c := copying{editor: edit.NewEditor(to), history: d.History, key: key, wall: wall, blocks: []block.Block{first}, head: head}
+// Copy returns the commits of a new document that begins with some commits, which have no edits, and has the content of d.
+// It returns their head too.
+func Copy(d *core.Doc, texts *richtext.Texts, beginning []block.Block, head history.Head, key ed25519.PrivateKey, wall uint64) ([]block.Block, history.Head, error) {
+	id, _ := commit.IDOf(beginning[0].Cid()) // Apply refuses any other block
+	to := core.New(id, commit.AuthorOf(key), nil)
+	c := copying{editor: edit.NewEditor(to), history: d.History, key: key, wall: wall, blocks: slices.Clone(beginning), head: head}
 	if _, err := to.Apply(c.blocks, []history.Head{head}); err != nil {
 		return nil, history.Head{}, err
 	}

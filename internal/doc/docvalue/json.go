@@ -17,6 +17,7 @@ import (
 //	{"$bytes":"…"}            in base64
 //	{"$attachment":{…}}       root, name and size, never the key
 //	{"$text":"…"}
+//	{"$delta":[…]}            a text with formats, as a Quill delta; only from RichJSON
 //	{"$counter":1}            a large sum is a string
 //	[…]                       an array of scalars
 //	{…}                       an object; a key that begins with $ gets a second one
@@ -30,6 +31,7 @@ const (
 	tagFloat      = "$float"
 	tagBytes      = "$bytes"
 	tagAttachment = "$attachment"
+	tagDelta      = "$delta"
 	tagText       = "$" + string(Text)
 	tagCounter    = "$" + string(Counter)
 	tagMap        = "$" + string(Map)
@@ -50,23 +52,30 @@ type jsonItem struct {
 }
 
 // JSON returns the value in the JSON form, for [json.Marshal].
-func (n *Node) JSON() any {
+func (n *Node) JSON() any { return n.RichJSON(nil) }
+
+// RichJSON is JSON with the formats of texts. delta returns the form of a text that has any; nil omits them.
+func (n *Node) RichJSON(delta func(text *Node) any) any {
+	form := func(child *Node) any { return child.RichJSON(delta) }
 	n = n.Flat()
 	switch t := n.Type(); t {
 	case Text:
+		if delta != nil && !n.Marks().IsZero() {
+			return members{tagDelta: delta(n)}
+		}
 		return members{tagText: n.String()}
 	case Counter:
 		return members{tagCounter: integerJSON(n.value.(int64))}
 	case Array:
 		return eachScalar(n.Values(), scalarJSON)
 	case Map:
-		return members{tagMap: n.eachMember((*Node).JSON)}
+		return members{tagMap: n.eachMember(form)}
 	case List, Tree:
-		return members{"$" + string(t): n.eachItem((*Node).JSON)}
+		return members{"$" + string(t): n.eachItem(form)}
 	case Object:
 		m := make(members)
 		for key, v := range n.All() {
-			m[escapeKey(key)] = v.JSON()
+			m[escapeKey(key)] = form(v)
 		}
 		return m
 	}

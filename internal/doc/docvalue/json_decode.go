@@ -21,6 +21,17 @@ type Decoder struct {
 	// Attachment returns the attachment with a root, since JSON lacks its key. version is one that holds it, or "".
 	// Nil refuses all attachments.
 	Attachment func(root, version string) (commit.Blob, error)
+	// Delta returns the text that the JSON of a Quill delta makes. Nil refuses all of them.
+	Delta func(data []byte) (*Node, error)
+}
+
+// Value decodes one value.
+func (d Decoder) Value(data []byte) (*Node, error) {
+	v, err := parseJSON(data)
+	if err != nil {
+		return nil, err
+	}
+	return d.node(v)
 }
 
 // node converts parsed JSON in the JSON form to a value.
@@ -99,6 +110,9 @@ func (d Decoder) tagged(tag string, content any) (n *Node, err error) {
 	switch {
 	case tag == tagText && isString:
 		n = New(Text).WithText(text)
+	case tag == tagDelta && isArray && d.Delta != nil:
+		data, _ := json.Marshal(list) // it was parsed from JSON
+		return d.Delta(data)
 	case tag == tagCounter && isInteger:
 		n = New(Counter).WithCount(sum)
 	case tag == tagInt && isInteger:

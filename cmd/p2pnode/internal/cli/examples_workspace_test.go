@@ -14,6 +14,9 @@ func workspaceExampleSetup(command string) []string {
 	if command == "doc set" { // one of its examples names a document of a workspace
 		return []string{served, `p2pnode doc get acme/plan || p2pnode workspace add acme plan`}
 	}
+	if command == "doc copy" {
+		return append(acme, `p2pnode doc create notes`, `p2pnode workspace add acme plan`)
+	}
 	sub, ok := strings.CutPrefix(command, "workspace")
 	if !ok {
 		return nil
@@ -33,6 +36,8 @@ func workspaceExampleSetup(command string) []string {
 		return append(acme, `p2pnode doc forget "$(p2pnode workspace add acme draft)"`)
 	case "role", "revoke":
 		return append(acme, `p2pnode workspace invite acme CARD`, `PERSON=echo AUTHOR_KEY`)
+	case "import":
+		return append(acme, `p2pnode workspace create old`, `p2pnode workspace add old plan`, `p2pnode workspace export old acme-files`)
 	case "recover":
 		return []string{noDaemon, `p2pnode --repo ../lost workspace create acme 2> recovery.txt`,
 			`p2pnode --repo ../lost doc export acme acme.car`, `p2pnode doc import acme.car acme`}

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
@@ -97,12 +98,24 @@ func (w *Workspace) Docs(ctx context.Context) (list []Entry, err error) {
 }
 
 // Create adds a document, which all members get.
-func (w *Workspace) Create(ctx context.Context, name string) (d *Doc, err error) {
+func (w *Workspace) Create(ctx context.Context, name string) (*Doc, error) {
+	return w.CreateWith(ctx, name, nil)
+}
+
+// Content appends a new document's first edits to the commits that give it its members.
+type Content func(wall uint64, beginning []block.Block, head crdt.Head) ([]block.Block, crdt.Head, error)
+
+// CreateWith is Create for a document that has its content from the start. Nil is none.
+func (w *Workspace) CreateWith(ctx context.Context, name string, content Content) (d *Doc, err error) {
 	err = w.withName(ctx, fmt.Sprintf("create %q in", name), name, func(ctx context.Context, l *workspace.Listing) error {
 		if err := w.checkFree(l, name); err != nil {
 			return err
 		}
-		blocks, head, err := w.Team().Create(w.index.set.Key, uint64(time.Now().UnixMilli()))
+		wall := uint64(time.Now().UnixMilli())
+		blocks, head, err := w.Team().Create(w.index.set.Key, wall)
+		if err == nil && content != nil {
+			blocks, head, err = content(wall, blocks, head)
+		}
 		if err != nil {
 			return err
 		}

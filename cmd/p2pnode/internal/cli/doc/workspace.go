@@ -14,6 +14,7 @@ func workspaceCommand(a *app) *cobra.Command {
 	cmd := env.Group("workspace", "Share many private documents with the same members", workspaceCreateCommand(a), workspaceKeeperCommand(a))
 	cmd.Long = "A workspace is a set of private documents with the same members, keepers and recovery key. The commands\n" +
 		"of \"p2pnode doc\" take one of its documents by ID or as WORKSPACE/NAME, and fetch it if need be."
+	cmd.AddCommand(workspaceExportCommand(a), workspaceImportCommand(a))
 	cmd.AddCommand(workspaceListCommands(a)...)
 	cmd.AddCommand(workspaceChangeCommands(a)...)
 	cmd.AddCommand(workspaceMemberCommands(a)...)
