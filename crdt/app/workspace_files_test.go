@@ -160,6 +160,28 @@ func TestAnImportEqualsItsExport(t *testing.T) {
 	mentionStaysFixed(t, plan)
 }
 
+func TestAnExportTakesAnyName(t *testing.T) {
+	ctx, a := patient(t), device(t, "")
+	w := must(a.CreateWorkspace(ctx, "acme"))
+	long := strings.Repeat("長", 83)
+	for _, name := range []string{"Plan", "plan", `a*b?"c"|<d>:\`, "..", "NUL", "-rf ", long, long + "2"} {
+		d := must(app.CreateIn[wikiPage](ctx, w, name))
+		empty := must(d.Attach(ctx, strings.NewReader(""), name+".pdf"))
+		update(ctx, d, func(p *wikiPage) { p.Name, p.Photo = name, empty })
+	}
+
+	dir := filepath.Join(t.TempDir(), "acme")
+	must(w.Export(ctx, dir, app.ExportOptions{}))
+	same(t, len(must(filepath.Glob(filepath.Join(dir, "attachments", "*.pdf")))), 8)
+	twin := must(a.CreateWorkspace(ctx, "twin"))
+	created := must(twin.Import(ctx, dir))
+	same(t, len(created), 8)
+	for _, entry := range created {
+		page := must(must(app.LoadIn[wikiPage](ctx, twin, entry.Name)).Read(ctx)).Value
+		same(t, []string{page.Name, page.Photo.Name}, []string{entry.Name, entry.Name + ".pdf"})
+	}
+}
+
 func TestAnExportIsWholeOrSaysWhatItLacks(t *testing.T) {
 	ctx, x := patient(t), newTeam(t)
 	x.bob.SetOnline(false)

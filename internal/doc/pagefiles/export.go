@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"slices"
 	"strings"
 	"unicode"
 
@@ -170,15 +169,15 @@ func declareScopes(formats marks.Formats, text *docvalue.Node) {
 
 // attachments exports those attachments of a page that no earlier page has.
 func (x *exporter[A]) attachments(ctx context.Context, p replica.WorkspaceDoc, root *docvalue.Node) (err error) {
-	var absent []cid.Cid
+	var absent map[cid.Cid]bool
 	if x.extent == Partial {
-		if absent, _, err = x.node.PendingAttachments(ctx, p.ID); err != nil {
+		if absent, err = absentRoots(ctx, x.node, p.ID); err != nil {
 			return err
 		}
 	}
 
 	for blob := range root.Attachments() {
-		if slices.Contains(absent, blob.Root) {
+		if absent[blob.Root] {
 			x.noteMissing(p, blob.Root.String())
 			continue
 		}
@@ -215,8 +214,11 @@ func (x *exporter[A]) sendJSON(path string, v any) error {
 
 // uniqueName returns a name that an import can give. Members that were apart may have given one to several pages.
 func (x *exporter[A]) uniqueName(name, id string) string {
+	if name == "" {
+		return ""
+	}
 	for _, candidate := range []string{name, name + "-" + id[len(id)-suffixSize:]} {
-		if len(candidate) <= replica.NameSizeMax && !x.names[filename.Key(candidate)] && name != "" {
+		if len(candidate) <= replica.NameSizeMax && !x.names[filename.Key(candidate)] {
 			x.names[filename.Key(candidate)] = true
 			return candidate
 		}

@@ -4,7 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
+
+	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
@@ -13,7 +14,7 @@ import (
 // FetchAttachments fetches the attachments that a document shows, as a copy of it needs them. Those of deleted values
 // may be lost without harm, so it leaves them alone.
 func FetchAttachments[A io.ReadCloser](ctx context.Context, n Node[A], doc *replica.Doc) error {
-	absent, _, err := n.PendingAttachments(ctx, doc.ID())
+	absent, err := absentRoots(ctx, n, doc.ID())
 	if err != nil || len(absent) == 0 {
 		return err
 	}
@@ -23,7 +24,7 @@ func FetchAttachments[A io.ReadCloser](ctx context.Context, n Node[A], doc *repl
 	}
 
 	for blob := range root.Attachments() {
-		if !slices.Contains(absent, blob.Root) {
+		if !absent[blob.Root] {
 			continue
 		}
 		if err := readThrough(ctx, n, blob); err != nil {
@@ -31,6 +32,16 @@ func FetchAttachments[A io.ReadCloser](ctx context.Context, n Node[A], doc *repl
 		}
 	}
 	return nil
+}
+
+// absentRoots returns the attachments of a document that are not on the device in full.
+func absentRoots[A io.ReadCloser](ctx context.Context, n Node[A], doc commit.ID) (map[cid.Cid]bool, error) {
+	missing, _, err := n.PendingAttachments(ctx, doc)
+	absent := make(map[cid.Cid]bool)
+	for _, root := range missing {
+		absent[root] = true
+	}
+	return absent, err
 }
 
 // readThrough reads an attachment, whose parts the node then keeps.
