@@ -77,3 +77,24 @@ func TestAuthorSendsIDontWantOnlyForLargeMessages(t *testing.T) {
 		}
 	})
 }
+
+// pubsub drops what exceeds its queues, and tells neither the author nor the member.
+func TestBurstArrivesWhole(t *testing.T) {
+	const burst = 100
+	groupOf(t, 3, func(t *testing.T, all []*Gossip) {
+		var members []subscriber
+		for i, g := range all {
+			g.o.Buffer = burst
+			members = append(members, ownSubscriber(g))
+			if i > 0 {
+				dial(t, g.host, all[i-1].host)
+			}
+		}
+		time.Sleep(5 * time.Second)
+
+		for range burst {
+			must.Do(members[0].publish(t.Context(), make([]byte, 1000)))
+		}
+		allReceive(t, members, burst, cacheTime)
+	})
+}

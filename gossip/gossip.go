@@ -70,6 +70,9 @@ const (
 	envelopeSizeMax = 4 << 10
 	// bufferDefault is how many messages wait for a slow reader.
 	bufferDefault = 64
+	// queueMax is how many RPCs wait for one peer, and how many messages for the check of their signatures. pubsub
+	// drops further ones. Its default of 32 loses part of a burst of 100 messages.
+	queueMax = 128
 )
 
 var (
@@ -313,6 +316,8 @@ func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
 		pubsub.WithMaxMessageSize(PlainSizeMax+envelopeSizeMax),
 		pubsub.WithMaxControlMessageSize(frameSizeMax),
+		pubsub.WithPeerOutboundQueueSize(queueMax),
+		pubsub.WithValidateQueueSize(queueMax),
 		pubsub.WithSubscriptionFilter(g.tracer),
 		pubsub.WithAppSpecificRpcInspector(g.inspect),
 		pubsub.WithRawTracer(g.tracer),
