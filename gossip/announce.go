@@ -2,6 +2,8 @@ package gossip
 
 import (
 	"context"
+	"math"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -18,13 +20,15 @@ import (
 )
 
 // An announcement (IHAVE) lets a member outside the mesh ask for a message (IWANT) that its own mesh has not brought.
-// Stock gossipsub announces everything to a share of all members, most of which never ask. Here announcements follow two
-// signs of need:
+// Stock gossipsub announces a message three times, beginning while it is still on its way. Here it is announced once,
+// after the mesh has had its chance, by three rules:
 //
 //   - A healthy mesh brings a message several times. One that has come only once is rare, and is announced to all.
 //   - A needy member (need.go) hears of every message.
+//   - A random share of the others hears of it too. A member whose mesh is all Sybils shows no need before it has heard
+//     of a message that they withhold.
 //
-// Neither depends on the number of other members, so Sybils cannot crowd an honest one out.
+// Each holds for any number of members, so Sybils cannot crowd an honest one out.
 
 const (
 	// announceRound is the time between two looks for announcements that are due.
@@ -41,6 +45,11 @@ const (
 	spreadRate    = 100_000 // bytes per second
 	// offerTime is the age up to which a message is announced. pubsub must still have it when the request comes.
 	offerTime = cacheTime - 2*time.Second
+
+	// Each round draws drawnShare of the members outside the mesh, and at least drawnMin. Stock gossipsub reaches no more
+	// with its three draws of a quarter, and at least six.
+	drawnShare = 0.58
+	drawnMin   = 14
 
 	// recentMax limits the recent messages of one topic. A member asks for no more at once.
 	recentMax = 5000
@@ -88,7 +97,7 @@ func newAnnouncer(h host.Host, y *tracer) *announcer {
 	}
 }
 
-// add schedules the announcement of a valid message. Beyond the limits, it has only the mesh and pubsub's own gossip.
+// add schedules the announcement of a valid message. Beyond the limits, it has only the mesh.
 func (a *announcer) add(m *pb.Message, via peer.ID, spread spread) {
 	topic, id := m.GetTopic(), pubsub.DefaultMsgIdFn(m)
 	spreadTime := min(spreadTimeMin+time.Duration(len(m.Data))*time.Second/spreadRate, spreadTimeMax)
@@ -156,7 +165,9 @@ func (a *announcer) round(lastRound, now time.Time) rpcs {
 		slices.SortFunc(all, func(m, n recent) int { return m.arrived.Compare(n.arrived) })
 		fresh := slices.DeleteFunc(slices.Clone(all), func(m recent) bool { return m.due.Before(lastRound) })
 
-		for _, member := range a.tracer.audience(topic) {
+		members := a.tracer.audience(topic)
+		draw(members)
+		for _, member := range members {
 			candidates := fresh
 			if !member.asked.since.Before(lastRound) { // it may have missed others before it asked for one
 				candidates = all
@@ -165,6 +176,22 @@ func (a *announcer) round(lastRound, now time.Time) rpcs {
 		}
 	}
 	return announcements
+}
+
+// draw marks the members that hear of a round's messages without a sign of need.
+func draw(members []listener) {
+	var outside []*listener
+	for i := range members {
+		if members[i].grafted.IsZero() {
+			outside = append(outside, &members[i])
+		}
+	}
+	rand.Shuffle(len(outside), func(i, j int) { outside[i], outside[j] = outside[j], outside[i] })
+
+	count := max(drawnMin, int(math.Ceil(drawnShare*float64(len(outside)))))
+	for _, member := range outside[:min(count, len(outside))] {
+		member.isDrawn = true
+	}
 }
 
 // choose returns the IDs to announce to a member.
@@ -181,17 +208,20 @@ func (a *announcer) choose(member listener, candidates []recent) (ids []string) 
 	return ids
 }
 
-// takeDue returns the messages that are due by now, or were before, and then forgets the expired ones.
+// takeDue returns the messages that are due by now, or were before, and then forgets the expired ones. A busy topic
+// forgets all that it returns, to have room for new ones.
 func (a *announcer) takeDue(now time.Time) map[string][]recent {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	byTopic := make(map[string][]recent)
 	for topic, messages := range a.recent {
+		isBusy := len(messages) >= recentMax/2
 		for id, m := range messages {
-			if m.due.Before(now) {
-				byTopic[topic] = append(byTopic[topic], *m)
+			if !m.due.Before(now) {
+				continue
 			}
-			if now.Sub(m.arrived) > offerTime {
+			byTopic[topic] = append(byTopic[topic], *m)
+			if isBusy || now.Sub(m.arrived) > offerTime {
 				delete(messages, id)
 			}
 		}

@@ -138,7 +138,12 @@ func TestAnnouncementsFollowTheNeed(t *testing.T) {
 				g.tracer.Graft("grafted", "news")
 				time.Sleep(announceRound)
 
-				if got := sorted(g.announcer.round(time.Time{}, time.Now())); !slices.Equal(got, c.want) {
+				due := g.announcer.takeDue(time.Now())["news"]
+				announcements := make(rpcs)
+				for _, member := range g.tracer.audience("news") { // none is drawn
+					announcements.addIHave(member.id, "news", g.announcer.choose(member, due))
+				}
+				if got := sorted(announcements); !slices.Equal(got, c.want) {
 					t.Errorf("%#v hear of the message, want %#v", got, c.want)
 				}
 				if slices.ContainsFunc(g.tracer.audience("news"), func(l listener) bool { return l.denied }) {

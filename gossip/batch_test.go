@@ -40,7 +40,7 @@ func TestStopReleasesConcurrentPublishers(t *testing.T) {
 	})
 }
 
-// Such an author has neither a mesh nor pubsub's own gossip.
+// Such an author has no mesh.
 func TestAuthorWithoutASubscriptionReachesBeyondTheFlood(t *testing.T) {
 	groupOf(t, meshSize+3, func(t *testing.T, all []*Gossip) {
 		topic := must.Get(all[0].JoinPlain("news"))

@@ -16,8 +16,7 @@ const (
 // meshParams returns gossipsub's default parameters with a few changes.
 //
 // Each peer in a mesh costs a copy of every message. By default a mesh grows to twice its size before it is pruned,
-// and here hardly at all. The heartbeat's gossip only has to find a member whose own mesh has failed, since
-// announce.go serves it from its first request on. So that gossip goes to few peers, but to more in a crowd of Sybils.
+// and here hardly at all. The heartbeat sends no gossip, because announce.go does.
 //
 // Opportunistic grafting (see scoreGraftBelow) runs each second instead of each minute. Until there are messages,
 // scores cannot show which peers forward them, and then a better mesh is urgent.
@@ -26,8 +25,8 @@ func meshParams() pubsub.GossipSubParams {
 	p.D = meshSize
 	p.Dlo = meshSize - 2
 	p.Dhi = meshSize + 1
-	p.Dlazy = 1
-	p.GossipFactor = 0.04
+	p.Dlazy = 0
+	p.GossipFactor = 0
 
 	p.HeartbeatInterval /= 2
 	p.OpportunisticGraftTicks = 2

@@ -68,6 +68,7 @@ type listener struct {
 	id      peer.ID
 	grafted time.Time // zero outside the mesh
 	asked   need
+	isDrawn bool // see draw
 	membership
 }
 
@@ -92,7 +93,7 @@ func (l listener) needs(m recent) bool {
 	case !l.grafted.IsZero(): // the mesh has brought it only the later messages
 		return !m.arrived.After(l.grafted)
 	default:
-		return m.spread == rare || l.isNeedy()
+		return m.spread == rare || l.isNeedy() || l.isDrawn
 	}
 }
 
