@@ -1,7 +1,6 @@
 package swap
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -30,6 +29,7 @@ const (
 type waiters struct {
 	wants    []cid.Cid
 	sessions []*session
+	named    []peer.ID // the first dialsMax providers of a Find
 }
 
 // searching yields the wants for these blocks that have a provider search.
@@ -73,6 +73,14 @@ func (m *Machine) maybeLookUp(w *want, open, fresh int) {
 	}
 	lk.wants = appendNew(lk.wants, w.cid)
 	lk.sessions = appendNew(lk.sessions, w.sessions...)
+
+	// A lookup names each provider once, so a want that joins a running one has missed some.
+	for _, id := range lk.named {
+		if _, known := ps.providers[id]; !known && m.peers[id] == nil {
+			ps.addProvider(id, m.now)
+			m.dial(id, []cid.Cid{w.cid}, lk)
+		}
+	}
 }
 
 // target returns the CID to search for: the block itself, and if that has no provider, its session's root. Often
@@ -124,6 +132,9 @@ func (m *Machine) provider(e Provider) {
 	if lk == nil {
 		return
 	}
+	if len(lk.named) < dialsMax {
+		lk.named = append(lk.named, e.Peer)
+	}
 
 	// Lookups are repeated, and name the same peers again. A search skips one that it knows to be connected, being
 	// dialled or unreachable.
@@ -141,9 +152,7 @@ func (m *Machine) provider(e Provider) {
 				stale = true
 				continue
 			}
-			w.search.providers[e.Peer] = false
-			w.search.lastFoundAt = m.now
-			w.search.first = cmp.Or(w.search.first, e.Peer)
+			w.search.addProvider(e.Peer, m.now)
 		}
 		fresh = append(fresh, c)
 	}

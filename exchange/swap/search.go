@@ -54,6 +54,13 @@ type search struct {
 	silentSince    time.Time // when only silent peers were first left; zero if never
 }
 
+// addProvider notes a provider that is yet to be tried.
+func (ps *search) addProvider(id peer.ID, now time.Time) {
+	ps.providers[id] = false
+	ps.lastFoundAt = now
+	ps.first = cmp.Or(ps.first, id)
+}
+
 // undialable returns how many providers could not be reached.
 func (ps *search) undialable() (n int) {
 	for _, failed := range ps.providers {
