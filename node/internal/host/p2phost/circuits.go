@@ -51,7 +51,7 @@ func addCircuits(h host.Host, s *swarm.Swarm, upgrader transport.Upgrader, limit
 		return fmt.Errorf("listen for relayed connections: %w", err)
 	}
 	c.Start()
-	protectRelays(h)
+	protectCircuits(h)
 	return nil
 }
 
@@ -121,29 +121,34 @@ func (u *firstCircuit) Upgrade(ctx context.Context, t transport.Transport, circu
 	return u.Upgrader.Upgrade(ctx, t, circuit, dir, p, scope)
 }
 
-// protectRelays keeps the connection manager from trimming a relay while a circuit that this host has dialled runs
-// through it. libp2p values such a relay no more than the many servers that a lookup leaves behind.
-func protectRelays(h host.Host) {
+// protectCircuits keeps the connection manager from trimming a circuit that this host has dialled. libp2p values its
+// peers no more than the many servers that a lookup leaves behind.
+func protectCircuits(h host.Host) {
 	h.Network().Notify(&network.NotifyBundle{
 		ConnectedF: func(_ network.Network, c network.Conn) {
-			if relay := dialledRelay(c); relay != "" {
-				h.ConnManager().Protect(relay, c.ID())
+			for _, p := range protectedBy(c) {
+				h.ConnManager().Protect(p, c.ID())
 			}
 		},
 		DisconnectedF: func(_ network.Network, c network.Conn) {
-			if relay := dialledRelay(c); relay != "" {
-				h.ConnManager().Unprotect(relay, c.ID())
+			for _, p := range protectedBy(c) {
+				h.ConnManager().Unprotect(p, c.ID())
 			}
 		},
 	})
 }
 
-// dialledRelay returns the relay of an outbound circuit, and "" for any other connection.
-func dialledRelay(c network.Conn) peer.ID {
-	if c.Stat().Direction != network.DirOutbound {
-		return ""
+// protectedBy returns the relay of an outbound circuit. A limited circuit also protects its far end, which can earn no
+// value before a hole is punched. The relay ends such a circuit after minutes.
+func protectedBy(c network.Conn) []peer.ID {
+	relay := maddr.RelayID(c.RemoteMultiaddr())
+	switch stat := c.Stat(); {
+	case relay == "" || stat.Direction != network.DirOutbound:
+		return nil
+	case stat.Limited:
+		return []peer.ID{relay, c.RemotePeer()}
 	}
-	return maddr.RelayID(c.RemoteMultiaddr())
+	return []peer.ID{relay}
 }
 
 // oneCircuitPerRelay has a ranker drop the further circuits through each relay. libp2p dials eight addresses of a peer

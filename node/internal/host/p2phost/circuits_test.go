@@ -94,6 +94,23 @@ func TestTrimmingSparesTheRelayOfACircuit(t *testing.T) {
 	testbed.Await(t, time.Minute, "the end of the relay's protection", func() bool { return !trimmer.IsProtected(via, "") })
 }
 
+// The many connections of a lookup must not end a hole punch.
+func TestTrimmingSparesALimitedCircuit(t *testing.T) {
+	trimmer := must.Get(connmgr.NewConnManager(1, 100, connmgr.WithGracePeriod(0)))
+	dialer := circuitDialer(t, libp2p.ConnectionManager(trimmer))
+	to, other := behindRelays(t, 1), loopbackHost(t)
+	must.Succeed(t, dialer.Connect(t.Context(), to), dialer.Connect(t.Context(), *host.InfoFromHost(other)))
+	trimmer.TagPeer(other.ID(), "routing", 10)
+
+	trimmer.TrimOpenConns(t.Context())
+	if dialer.Network().Connectedness(to.ID) != network.Limited {
+		t.Error("the circuit was trimmed")
+	}
+
+	must.Succeed(t, dialer.Network().ClosePeer(to.ID))
+	testbed.Await(t, time.Minute, "the end of the peer's protection", func() bool { return !trimmer.IsProtected(to.ID, "") })
+}
+
 func TestDeadRelaysDelayNoLiveOne(t *testing.T) {
 	dialer, to := circuitDialer(t), behindRelays(t, 1)
 	for range 6 {
