@@ -30,6 +30,9 @@ const (
 	// firstContactTime is how long a fetch that has not begun keeps trying a peer behind strangers' relays. That
 	// peer may be replacing a lost relay, and a hole punch may need several attempts.
 	firstContactTime = 30 * time.Second
+	// punchContactTime replaces it for a provider that has answered through a limited relay. A series of three hole
+	// punches takes about 20 s, and this lets a third series begin.
+	punchContactTime = 50 * time.Second
 	// silentContactTime replaces it for an issuer of which the network says nothing, as during an outage.
 	silentContactTime = time.Minute
 	// slowContactTime replaces it for an issuer that answers, but too slowly for a handshake and a proof.
@@ -54,6 +57,7 @@ type wait struct {
 
 	watching   sync.Once
 	begun      atomic.Bool   // a block has arrived, or the ticket's issuer was ready to send one
+	unpunched  atomic.Bool   // a series of hole punches with a provider has failed
 	waiting    atomic.Bool   // see redial.PeerAway
 	gets       atomic.Int32  // running calls of get
 	parked     atomic.Int32  // of these, those that the exchange has given up
@@ -161,7 +165,7 @@ func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
 	if w.issuerIsSlow(missing) {
 		return true
 	}
-	if time.Since(w.created) >= min(firstContactTime, w.patience.Limit) {
+	if time.Since(w.created) >= min(w.contactTime(missing), w.patience.Limit) {
 		return false
 	}
 	if w.issuer().ID != "" {
@@ -176,6 +180,17 @@ func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
 	err := missing.Reason.DialErr
 	isRelayed := func(m dialerr.Miss) bool { return maddr.IsRelayed(m.Addr) }
 	return errors.Is(err, dialerr.ErrNoHole) || slices.ContainsFunc(dialerr.Misses(err), isRelayed)
+}
+
+// contactTime returns the age of a fetch up to which it begins another attempt at its first contact.
+func (w *wait) contactTime(missing *exchange.NotFoundError) time.Duration {
+	if errors.Is(missing.Reason.DialErr, dialerr.ErrNoHole) {
+		w.unpunched.Store(true) // the error of a later attempt may be another provider's
+	}
+	if w.unpunched.Load() && w.issuer().ID == "" {
+		return punchContactTime
+	}
+	return firstContactTime
 }
 
 // issuerIsSlow reports whether the first contact with a ticket's issuer is still under way, or has only run out of time.
