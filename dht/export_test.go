@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ipfs/go-datastore"
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p-kad-dht/records"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
@@ -159,4 +160,10 @@ func (d *DHT) Remember(p peer.AddrInfo) { d.contacts.update([]knownPeer{{p, time
 func (d *DHT) SizeByHearsay(ctx context.Context, key keyspace.Key) int {
 	c, _ := d.gate.peek()
 	return d.sizeByNeighbours(ctx, c, key)
+}
+
+// NamedIn returns the peers of an answer as a walk takes them.
+func (d *DHT) NamedIn(answer *pb.Message) []peer.AddrInfo {
+	c, _ := d.gate.peek()
+	return d.namedIn(c, answer)
 }

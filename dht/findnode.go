@@ -14,6 +14,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
+// serverHostsMax is how many hosts of a public server a home dials. Some servers list dozens of former addresses. Each
+// dial takes an entry in the router's table, and the public network has enough other servers.
+const serverHostsMax = 3
+
 // findNode returns a request for the peers nearest to a key.
 func findNode[K ~string | ~[]byte](key K) *pb.Message {
 	return pb.NewMessage(pb.Message_FIND_NODE, []byte(key), 0)
@@ -56,8 +60,12 @@ func mayHaveRefused(c *core, p peer.ID, err error) bool {
 
 // namedIn returns the closer peers of an answer that a lookup may ask.
 func (d *DHT) namedIn(c *core, answer *pb.Message) (named []peer.AddrInfo) {
+	sparesRouter := d.network.public() && d.o.BehindRouter()
 	for _, o := range pb.PBPeersToPeerInfos(answer.GetCloserPeers()) {
 		o.Addrs = d.usable(o.Addrs)
+		if sparesRouter {
+			o.Addrs = atFewHosts(o.Addrs)
+		}
 		if o.ID.Validate() == nil && d.mayAsk(c, *o) {
 			named = append(named, *o)
 		}
@@ -74,6 +82,23 @@ func (d *DHT) usable(addrs []ma.Multiaddr) []ma.Multiaddr {
 		return addrs
 	}
 	return maddr.BrowsersLast(addrs)[:candidateAddrsMax]
+}
+
+// atFewHosts keeps the addresses at a server's first serverHostsMax hosts of each kind, such as IPv4. They are sorted,
+// so that further answers add no others.
+func atFewHosts(addrs []ma.Multiaddr) (kept []ma.Multiaddr) {
+	slices.SortFunc(addrs, ma.Multiaddr.Compare)
+	hosts := make(map[int]int) // by kind
+	for i, a := range addrs {
+		kind := a[0].Code()
+		if i == 0 || !a[0].Equal(&addrs[i-1][0]) {
+			hosts[kind]++
+		}
+		if hosts[kind] <= serverHostsMax {
+			kept = append(kept, a)
+		}
+	}
+	return kept
 }
 
 // fill adds peers to a bucket until it is full, and dials no more of them than necessary.

@@ -3,15 +3,20 @@ package dht_test
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
+	"reflect"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/test"
+	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/testground/fabric"
@@ -48,6 +53,35 @@ func TestPublicRestartRemembersTheTable(t *testing.T) {
 			t.Errorf("%d of %d peers are in the table after a restart", got, size)
 		}
 		again.stop()
+	})
+}
+
+// Each address that is dialled takes an entry in the router's table, answered or not.
+func TestHomeDialsFewFormerAddressesOfAServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := fabric.New(fabric.Options{Seed: 1})
+		defer f.Close()
+		home := startPublic(t, f, 1, dht.Options{Bootstrap: []peer.AddrInfo{}, BehindRouter: func() bool { return true }}, newKey(t))
+		defer home.stop()
+		time.Sleep(time.Second)
+
+		ip6 := ma.StringCast("/ip6/2a00:1::1/tcp/4001")
+		server := peer.AddrInfo{ID: test.RandPeerIDFatal(t), Addrs: []ma.Multiaddr{ip6}}
+		for i := range 12 {
+			host := fmt.Sprint("/ip4/40.0.0.", 1+i)
+			server.Addrs = append(server.Addrs, ma.StringCast(host+"/tcp/4001"), ma.StringCast(host+"/udp/4001/quic-v1"))
+		}
+
+		// Further answers name the same addresses in other orders, and must add none.
+		var taken []ma.Multiaddr
+		for range 5 {
+			rand.Shuffle(len(server.Addrs), reflect.Swapper(server.Addrs))
+			named := home.NamedIn(&pb.Message{CloserPeers: pb.RawPeerInfosToPBPeers([]peer.AddrInfo{server})})
+			taken = ma.Unique(append(taken, named[0].Addrs...))
+		}
+		if len(taken) != 7 || !ma.Contains(taken, ip6) {
+			t.Errorf("got %v, want IPv6 and both transports at three IPv4 addresses", taken)
+		}
 	})
 }
 
