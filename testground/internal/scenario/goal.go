@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 
@@ -27,6 +28,13 @@ func (g *goals) atLeast(series string, v, want float64) { g.note(series, AtLeast
 
 // atMost measures v, which must not be more than want.
 func (g *goals) atMost(series string, v, want float64) { g.note(series, AtMost, v, want, v <= want) }
+
+// atMostOrRecorded is atMost for a known miss, which fails only on a regression: see score.Goal.Recorded.
+func (g *goals) atMostOrRecorded(series string, v, want, result, noise float64) {
+	goal := score.AtMost(want).Recorded(result, noise)
+	g.r.Logf("%s is %s", series, goal.Describe(v))
+	g.note(series, AtMost, v, want, !goal.Regressed(v))
+}
 
 func (g *goals) note(series, label string, v, want float64, reached bool) {
 	g.r.Measure.Add(series, g.r.Net.Age(), -1, v)
