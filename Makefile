@@ -151,7 +151,9 @@ internet:
 	$(INTERNET) -set strict=$(STRICT) -peers $(call size,20,100) -set age=24h -set owners=1
 	$(INTERNET) -set strict=$(STRICT) -set use=lookups
 	$(INTERNET) -set client=kad-dht -set use=lookups
-	$(INTERNET) -set strict=$(STRICT) -set use=provider -set age=30m
+	rm -rf dist/internet
+	$(INTERNET) -set strict=$(STRICT) -set use=provider -set age=30m -out dist/internet
+	@grep -H ', goal ' dist/internet/*/log.txt
 
 # The simulated networks against real daemons; as root on an idle Linux machine. It takes half an hour, mostly waiting.
 .PHONY: validate
