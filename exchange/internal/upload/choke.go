@@ -8,10 +8,10 @@ import (
 
 // Allowances: how many bytes a peer may have requested at a time.
 const (
-	AllowStart = 1 << 20   // until it is told otherwise
-	allowCrowd = 512 << 10 // when several peers are interested
-	allowLossy = 4 << 20   // the same on a lossy path, whose connections must all be kept busy
-	allowAlone = 16 << 20
+	AllowStart  = 1 << 20   // until it is told otherwise
+	allowCrowd  = 512 << 10 // when several peers are interested
+	allowNoTurn = 4 << 20   // the same for a peer that needs no turn, whose connections must all be kept busy
+	allowAlone  = 16 << 20
 )
 
 const (
@@ -51,6 +51,7 @@ func (s *Scheduler) Restocked() {
 func (s *Scheduler) Rotate() {
 	s.rotatedAt = s.now
 	interested := filter(s.peers, (*Peer).isInterested)
+	s.markSolitary(interested)
 	if len(interested) == 0 {
 		s.machines[Swarm].Stop(&s.rotation)
 		return
@@ -64,14 +65,14 @@ func (s *Scheduler) Rotate() {
 		s.unchokeCount = max(unchokedMin, s.unchokeCount*3/4)
 	}
 
-	// Choose the peers. Near ones under a tight limit have slots of their own, and those on lossy paths need none.
+	// Choose the peers. Near ones under a tight limit have slots of their own, and those that need no turn need none.
 	chosen := make(map[*Peer]bool, s.unchokeCount)
 	if turns := s.o.Pace.Turns(turnWaitMax); turns < s.unchokeCount {
 		// Unchoke no more peers than the limit can serve before they give up on us.
 		s.elect(filter(interested, func(p *Peer) bool { return !p.Near }), chosen, turns)
 		s.elect(filter(interested, func(p *Peer) bool { return p.Near }), chosen, len(chosen)+s.unchokeCount)
 	} else {
-		for _, p := range filter(interested, s.isLossy) {
+		for _, p := range filter(interested, s.needsNoTurn) {
 			chosen[p] = true
 		}
 		s.elect(filter(interested, func(p *Peer) bool { return !chosen[p] }), chosen, len(chosen)+s.unchokeCount)
@@ -81,8 +82,8 @@ func (s *Scheduler) Rotate() {
 		switch {
 		case !chosen[p]:
 			s.allow(p, 0)
-		case len(interested) > 1 && s.isLossy(p):
-			s.allow(p, allowLossy)
+		case len(interested) > 1 && s.needsNoTurn(p):
+			s.allow(p, allowNoTurn)
 		case len(interested) > 1:
 			s.allow(p, allowCrowd)
 		default:

@@ -55,6 +55,7 @@ type Peer struct {
 	lostInRow int  // replies
 
 	lossyUntil time.Time // see Scheduler.NoteLoss
+	solitary   bool      // see Scheduler.markSolitary
 }
 
 // choke is the result of the rotations for one peer.

@@ -153,11 +153,11 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 		s.o.Pace.Begin(s.now, travels)
 	}
 
-	// The reply counts against the uplink unless it delays no other. One on a lossy path counts only towards the rate.
+	// The reply counts against the uplink unless it delays no other. One that needs no turn counts only towards the rate.
 	if !small && !s.bypassesUplink(p) {
 		s.uplink.Bulk = p.protocol == Swarm && q.stock.isBulk()
 		r.share = s.uplink.Begin(s.now, travels)
-		if s.isLossy(p) {
+		if s.needsNoTurn(p) {
 			s.uplink.Detach(s.now, r.share)
 		}
 	}

@@ -177,7 +177,7 @@ func (s *Scheduler) mayReply(p *Peer) bool {
 	if p.wantsLittle() || s.bypassesUplink(p) || s.isAlone(p) {
 		return true
 	}
-	if s.isLossy(p) || s.mayBeLossy(p) {
+	if s.needsNoTurn(p) || s.mayBeLossy(p) {
 		return true
 	}
 	at := s.uplink.Ready(s.now)
