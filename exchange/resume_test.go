@@ -2,7 +2,9 @@ package exchange_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/metrics"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/marcopolo/simnet"
@@ -355,6 +358,23 @@ func TestLeafRootOfAnEarlierRelease(t *testing.T) {
 		p.say(p.data, frame.Index{Channel: channel, Leaves: 1, Pushed: 1}, frame.Block{Channel: channel, Data: data})
 		if o := <-got; o.err != nil || len(l.judge.told) > 0 {
 			t.Errorf("%v, and %d faults", o.err, len(l.judge.told))
+		}
+	})
+}
+
+// A provider that has never answered has nothing under way, so there is no outage to sit out.
+func TestMuteProviderIsGivenUp(t *testing.T) {
+	forShapes(t, 50*time.Millisecond, func(l *badLine, root cid.Cid) {
+		mute := l.host(mbit, mbit)
+		for _, id := range exchange.Protocols() {
+			mute.SetStreamHandler(id, func(s network.Stream) { io.Copy(io.Discard, s) })
+		}
+		l.start(exchange.Options{Finder: named{root, mute}})
+
+		began := time.Now()
+		o := <-fetching(l.ctx, l.x, root, root)
+		if took := time.Since(began); !errors.Is(o.err, block.ErrNotFound) || took > 45*time.Second {
+			l.t.Errorf("%v, after %v", o.err, took)
 		}
 	})
 }

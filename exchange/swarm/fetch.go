@@ -137,8 +137,11 @@ func (f *fetch) isProvider(id peer.ID) bool { return slices.Contains(f.providers
 
 // isSender reports whether a swarm peer is more than a guess: it is a provider, or was chosen by a restriction.
 func (f *fetch) isSender(r *remote) bool {
-	return !r.bitswap && (len(f.may) == len(f.ids) || f.isProvider(r.id))
+	return !r.bitswap && (f.isRestricted() || f.isProvider(r.id))
 }
+
+// isRestricted reports whether every Fetch chooses its peers.
+func (f *fetch) isRestricted() bool { return len(f.may) == len(f.ids) }
 
 // wantsPartsOnly reports whether every Fetch has the order Parts.
 func (f *fetch) wantsPartsOnly() bool {

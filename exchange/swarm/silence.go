@@ -114,7 +114,7 @@ func (m *Machine) Covers(id uint64, p peer.ID, c cid.Cid) bool {
 	case l == nil || l.mine.state == channelClosed:
 		return l != nil && l.mine.outrun && m.now.Before(l.mine.reopenAt)
 	case l.owesAnswer():
-		return true
+		return !l.seemsMute()
 	case d.state != dagKnown:
 		return false
 	case l.mine.peer == peerUnheard && m.now.Sub(l.mine.activeAt) < r.src.IdleTimeout(): // its Have follows the nodes
@@ -126,4 +126,11 @@ func (m *Machine) Covers(id uint64, p peer.ID, c cid.Cid) bool {
 // isDue reports whether a leaf is needed, and is or may be requested.
 func (f *fetch) isDue(i int) bool {
 	return f.need.has(i) && (f.busy.has(i) || f.hurried.has(i) || len(f.reads) < len(f.ids))
+}
+
+// seemsMute reports whether a peer has stalled without any sign that it answers at all. Nothing of it is under way, so a
+// request by CID risks little. A peer that a restriction has chosen has given such a sign, as by proving a ticket.
+func (l *link) seemsMute() bool {
+	unheard := l.mine.state == channelOpening && l.r.id != l.d.fetch.sender
+	return unheard && l.r.src.OnProbation() && !l.d.fetch.isRestricted()
 }
