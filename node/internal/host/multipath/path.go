@@ -254,7 +254,7 @@ func (p *path) measure(now time.Time, f *flow) (moved tally, queued bool) {
 	if moved.sent+moved.lost >= packetSize {
 		p.classifier.observe(now, f.kind, stats)
 	}
-	if moved.lost >= packetSize {
+	if moved.lost >= packetSize && !f.outage.explains(now, stats) {
 		queued = p.classifier.lost(now, f.kind)
 	}
 	f.update(now, stats)

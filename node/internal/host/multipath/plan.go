@@ -37,6 +37,7 @@ type flow struct {
 	stats   connstats.Stats
 	writes  int // under way
 	lag     lag // only of a main connection over QUIC
+	outage  outage
 
 	rate   float64 // bytes/s while it was last busy
 	rateAt time.Time
