@@ -79,7 +79,8 @@ func temporary(o node.Options, repo string, t ticket.Ticket) node.Options {
 		o.PSK = nil
 		o.Listen = append(o.Listen, "/ip4/0.0.0.0/udp/0/quic-v1", "/ip6/::/udp/0/quic-v1")
 	}
-	o.NoBrowsers = true // they dial only a ticket's issuer
+	o.NoBrowsers = true  // they dial only a ticket's issuer
+	o.NoDHTServer = true // records would leave with it, and crowd out its download on a slow line
 	o.Repo = repo
 	o.Network = t.Network
 	o.Relay = false
