@@ -18,6 +18,8 @@ const (
 	// A new peer has hesitateTime and hesitateTrips round trips to begin, if others have the block.
 	hesitateTime  = 150 * time.Millisecond
 	hesitateTrips = 3
+	// sparesMax is how many peers are asked for a block beside its assignee, and so how many duplicates may come.
+	sparesMax = 3
 	// graceTime is how long a want survives after the last peer that might have answered: another may still connect.
 	graceTime = 2 * time.Second
 	// silenceMax is how long a want waits for silent peers that should have it, counted from its
@@ -49,6 +51,7 @@ type search struct {
 	dialErr     error            // of the dial of first, or else of the last one that failed
 	dialing     map[peer.ID]bool
 
+	spares         int       // see askSpares
 	coming         bool      // see awaitsComing
 	lastExpectedAt time.Time // when a peer was last expected to answer
 	silentSince    time.Time // when only silent peers were first left; zero if never
@@ -101,6 +104,7 @@ func (m *Machine) advanceSearch(w *want) {
 	}
 	if m.assigneeHesitates(w) {
 		m.takeBack(w, w.assignee) // this requeues the want for another peer
+		m.askSpares(w)
 		return
 	}
 
@@ -170,9 +174,34 @@ func (m *Machine) assigneeHesitates(w *want) bool {
 	if hasTime || !w.lastBlockAt().IsZero() {
 		return false
 	}
-	return slices.ContainsFunc(w.asks, func(a ask) bool {
-		return a.r != h && a.state == saidHave && a.failures == 0 && !a.r.src.IsStalled() && a.r.hasRoom(false)
-	})
+	return slices.ContainsFunc(w.asks, func(a ask) bool { return a.r != h && a.isUntriedHolder() })
+}
+
+// askSpares asks further peers that have sent HAVE for the block itself, after an assignee has hesitated. The first time
+// it asks none, since that peer may just be busy. Then the number of asked peers doubles, or each liar would cost a round.
+// Nothing is expected of a spare, so it counts as silent at once.
+func (m *Machine) askSpares(w *want) {
+	ps := w.search
+	if ps == nil || w.assignee == nil {
+		return
+	}
+	left := ps.spares
+	ps.spares = min(2*ps.spares+1, sparesMax)
+
+	for i := range w.asks {
+		if a := &w.asks[i]; left > 0 && a.isUntriedHolder() && w.permits(a.r) && !m.isComing(w, a.r) {
+			left--
+			w.note(a.r, m.now, openBlock)
+			w.note(a.r, m.now, silent)
+			a.failures++
+			m.ask(a.r, Entry{Cid: w.cid})
+		}
+	}
+}
+
+// isUntriedHolder reports whether the peer has sent HAVE, and can be asked for the block for the first time.
+func (a *ask) isUntriedHolder() bool {
+	return a.state == saidHave && a.failures == 0 && !a.r.src.IsStalled() && a.r.hasRoom(false)
 }
 
 // openAsks counts the peers that may still answer, and records the others as silent.

@@ -106,6 +106,26 @@ func TestSlowHolders(t *testing.T) {
 	}
 }
 
+// Seven liars are nearer than the only holder of the first block. In turn they would take 1.5 s.
+func TestLiarsAreNotTriedInTurn(t *testing.T) {
+	s := newSim(t, 1)
+	get, seed := s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)
+	root := s.blocks(1, 4000, seed)
+	for range 7 {
+		liar := s.node(40*ms, 100*mbps, false)
+		liar.Manner = exchangetest.Boaster
+		s.connect(liar, get)
+	}
+	s.connect(seed, get)
+
+	began := s.Now()
+	get.want(1, root...)
+	s.Run(time.Minute, get.done)
+	if took := s.took(get, began); took > time.Second {
+		t.Errorf("took %v", took)
+	}
+}
+
 // TestLiars: peers that break their word cost time, never the fetch.
 func TestLiars(t *testing.T) {
 	for name, l := range map[string]exchangetest.Manner{"have then silent": exchangetest.Boaster, "corrupt": exchangetest.Corrupt, "mute": exchangetest.Mute, "have then don't": exchangetest.Denier} {
