@@ -14,6 +14,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
@@ -83,12 +84,14 @@ func (l *Limits) revoke(p peer.ID, matches func(*overtime) bool) {
 
 // covers reports whether the dial of an address is in overtime. A nil address stands for any.
 func (l *Limits) covers(p peer.ID, a ma.Multiaddr) bool {
+	return l.hasOvertime(p, func(o *overtime) bool { return a == nil || o.addr == nil || o.addr.Equal(a) })
+}
+
+// hasOvertime reports whether a running overtime of the peer matches.
+func (l *Limits) hasOvertime(p peer.ID, matches func(*overtime) bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.overtime[p], func(o *overtime) bool {
-		matches := a == nil || o.addr == nil || o.addr.Equal(a)
-		return matches && time.Now().Before(o.until)
-	})
+	return slices.ContainsFunc(l.overtime[p], func(o *overtime) bool { return matches(o) && time.Now().Before(o.until) })
 }
 
 // Dial runs the dial of one address, which may be silent for the given time. dial calls answered once, on its own
@@ -106,6 +109,16 @@ func (l *Limits) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID, silence ti
 		l.revoke(p, func(o *overtime) bool { return o.addr == nil })
 	}
 	return c, netpath.Err(ctx, err)
+}
+
+// Yield waits while another address of the peer, on the same machine as a, is in the overtime of an answered dial.
+func (l *Limits) Yield(ctx context.Context, a ma.Multiaddr, p peer.ID) {
+	isBeside := func(o *overtime) bool { return o.addr != nil && o.addr[0].Equal(&a[0]) }
+	for l.hasOvertime(p, isBeside) {
+		if !backoff.Sleep(ctx, overtimeStep) {
+			return
+		}
+	}
 }
 
 // Alive notes that a program, and not only its kernel, has answered a dial. An awaited peer then gets DialTimeMax, since

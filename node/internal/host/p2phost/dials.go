@@ -85,6 +85,12 @@ func (t *limited) DialWithUpdates(ctx context.Context, a ma.Multiaddr, p peer.ID
 		silence = connectTime
 	}
 
+	// TCP's head start on private addresses lasts for its handshake, once that is answered. On a slow line a second one
+	// would delay it, and QUIC would win by needing fewer round trips. libp2p does the same on public addresses.
+	if manet.IsPrivateAddr(a) && maddr.IsQUIC(a) {
+		t.limits.Yield(ctx, a, p)
+	}
+
 	return t.limits.Dial(ctx, a, p, cmp.Or(t.chosen, silence), func(ctx context.Context, answered func()) (c transport.CapableConn, err error) {
 		if !reports {
 			return t.Dial(ctx, a, p)

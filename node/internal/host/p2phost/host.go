@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// quicDelay is the head start of TCP over QUIC on private addresses.
-	quicDelay = 150 * time.Millisecond
+	// quicDelay is the head start of TCP over QUIC on private addresses. TCP's first answer may wait in a slow line's queue.
+	quicDelay = 750 * time.Millisecond
 	// browserDelay is the head start of both over WebTransport and WebRTC there.
 	browserDelay = time.Second
 	// tcpDelay is the head start of QUIC over TCP on public ones. Kubo and earlier releases punch a hole only by the

@@ -17,12 +17,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/test"
 	"github.com/libp2p/go-libp2p/core/transport"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
@@ -36,11 +38,12 @@ func virtualHost(t *testing.T, options ...libp2p.Option) host.Host {
 }
 
 // scripted is a transport without sockets. Port 1 is silent, port 2 refuses, and port 3 answers after 2 s and then hangs.
+// Port 4 does so at once.
 type scripted struct{ transport.Transport }
 
-func (scripted) Protocols() []int          { return []int{ma.P_TCP} }
-func (scripted) CanDial(ma.Multiaddr) bool { return true }
-func (scripted) Proxy() bool               { return false }
+func (scripted) Protocols() []int            { return []int{ma.P_TCP} }
+func (scripted) CanDial(a ma.Multiaddr) bool { return !maddr.IsQUIC(a) }
+func (scripted) Proxy() bool                 { return false }
 
 func (scripted) DialWithUpdates(ctx context.Context, a ma.Multiaddr, _ peer.ID, updates chan<- transport.DialUpdate) (transport.CapableConn, error) {
 	switch must.Get(a.ValueForProtocol(ma.P_TCP)) {
@@ -48,6 +51,8 @@ func (scripted) DialWithUpdates(ctx context.Context, a ma.Multiaddr, _ peer.ID, 
 		return nil, syscall.ECONNREFUSED
 	case "3":
 		backoff.Sleep(ctx, 2*time.Second)
+		fallthrough
+	case "4":
 		updates <- transport.DialUpdate{Kind: transport.UpdateKindHandshakeProgressed, Addr: a}
 	}
 	<-ctx.Done()
@@ -86,6 +91,42 @@ func TestDialsLastAsLongAsTheyPromise(t *testing.T) {
 			}
 			if cause := dialerr.Of(err); (cause.Describe(err) == cause.Words()) != c.gone {
 				t.Errorf("%s: the peer %s", c.name, cause.Describe(err))
+			}
+		})
+	}
+}
+
+// scriptedQUIC refuses every dial, and notes its time.
+type scriptedQUIC struct {
+	transport.Transport
+	dialledAt time.Time
+}
+
+func (*scriptedQUIC) Protocols() []int            { return []int{ma.P_QUIC_V1} }
+func (*scriptedQUIC) CanDial(a ma.Multiaddr) bool { return maddr.IsQUIC(a) }
+func (*scriptedQUIC) Proxy() bool                 { return false }
+
+func (q *scriptedQUIC) Dial(context.Context, ma.Multiaddr, peer.ID) (transport.CapableConn, error) {
+	q.dialledAt = time.Now()
+	return nil, syscall.ECONNREFUSED
+}
+
+func TestQUICYieldsToAnAnsweredHandshake(t *testing.T) {
+	for overTCP, want := range map[string]time.Duration{
+		"/ip4/10.0.0.1/tcp/1": quicDelay,
+		"/ip4/10.0.0.1/tcp/4": 4 * time.Second, // the handshake's time
+		"/ip4/10.0.0.2/tcp/4": quicDelay,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			quic := new(scriptedQUIC)
+			h := virtualHost(t, libp2p.NoListenAddrs, libp2p.SwarmOpts(swarm.WithDialRanker(rankDials)),
+				libp2p.Transport(func() scripted { return scripted{} }), libp2p.Transport(func() *scriptedQUIC { return quic }))
+			addrs := []ma.Multiaddr{ma.StringCast(overTCP), ma.StringCast("/ip4/10.0.0.1/udp/1/quic-v1")}
+
+			began := time.Now()
+			h.Connect(t.Context(), peer.AddrInfo{ID: test.RandPeerIDFatal(t), Addrs: addrs})
+			if got := quic.dialledAt.Sub(began); (got - want).Abs() > time.Second/4 {
+				t.Errorf("beside %s, QUIC is dialled after %v, want %v", overTCP, got, want)
 			}
 		})
 	}
