@@ -52,7 +52,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	}
 
 	route := proxyws.FromEnvironment(o.Logger)
-	opts = append(opts, connections(o), identity(key), security, muxer, smallPeerstore, limitDials)
+	opts = append(opts, connections(o), identity(key), security, muxer, awaitNegotiation, smallPeerstore, limitDials)
 	untimed := tcp.WithConnectionTimeout(0) // see limitDials
 	overTCP, overQUIC := libp2p.Transport(tcp.NewTCPTransport, untimed), libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC())
 	if o.Multipath != nil {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -150,6 +151,29 @@ func TestIdentifyBehindAFullQueue(t *testing.T) {
 		}
 		if got := netpath.Stretch(a, time.Second); got <= time.Second {
 			t.Errorf("a lookup's second lasts %v", got)
+		}
+	})
+}
+
+func TestAStreamMayNameItsProtocolLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := fabric.New(fabric.Options{})
+		t.Cleanup(func() { f.Close() })
+		at := func(ip string) host.Host {
+			return virtualHost(t, f.NIC(netip.MustParseAddr(ip), fabric.Line{}).Transport(), libp2p.ListenAddrStrings("/ip4/"+ip+"/tcp/1"), awaitNegotiation)
+		}
+		a, b := at("10.0.0.1"), at("10.0.0.2")
+		var handled atomic.Bool
+		b.SetStreamHandler("/late", func(network.Stream) { handled.Store(true) })
+		must.Succeed(t, a.Connect(t.Context(), *host.InfoFromHost(b)))
+
+		s := must.Get(a.Network().NewStream(t.Context(), b.ID()))
+		must.Get(io.WriteString(s, "\x13/multistream/1.0.0\n"))
+		time.Sleep(negotiationTime - time.Second)
+		must.Get(io.WriteString(s, "\x06/late\n"))
+		time.Sleep(time.Second)
+		if !handled.Load() {
+			t.Error("the stream is not handled")
 		}
 	})
 }

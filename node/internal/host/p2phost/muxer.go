@@ -96,29 +96,6 @@ func (m *metered) As(target any) bool {
 	return true
 }
 
-// AcceptStream implements network.MuxedConn.
-func (m *metered) AcceptStream() (network.MuxedStream, error) {
-	s, err := m.MuxedConn.AcceptStream()
-	if err != nil {
-		return nil, err
-	}
-	return &accepted{MuxedStream: s}, nil
-}
-
-// accepted is an inbound stream. Its first deadline is the host's for the name of the protocol, 10 s without an option.
-// yamux sends that name in a later frame, and a reset in between loses data that the peer takes for sent.
-type accepted struct {
-	network.MuxedStream
-	timed atomic.Bool
-}
-
-func (s *accepted) SetDeadline(t time.Time) error {
-	if !s.timed.Swap(true) && !t.IsZero() {
-		t = time.Now().Add(pingPeriod + pongTime) // as long as the connection itself may be silent
-	}
-	return s.MuxedStream.SetDeadline(t)
-}
-
 // RTT returns the least round trip so far, since one ping during an outage distorts yamux's mean for minutes.
 func (m *metered) RTT() time.Duration {
 	rtt := int64(m.session.RTT())

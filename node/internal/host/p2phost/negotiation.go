@@ -1,0 +1,42 @@
+package p2phost
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	"go.uber.org/fx"
+)
+
+// negotiationTime is how long an inbound stream may take to name its protocol: as long as its connection may be silent.
+const negotiationTime = pingPeriod + pongTime
+
+// awaitNegotiation replaces the host's 10 s, which have no option, with negotiationTime. On a congested line of any
+// transport the name can be that late, and a reset then loses data that the peer takes for sent.
+func awaitNegotiation(c *libp2p.Config) error {
+	wrap := func(h host.Host) {
+		streams, ok := h.Network().(*swarm.Swarm)
+		if !ok {
+			return
+		}
+		negotiate := streams.StreamHandler()
+		streams.SetStreamHandler(func(s network.Stream) { negotiate(&accepted{Stream: s}) })
+	}
+	return c.Apply(libp2p.WithFxOption(fx.Invoke(wrap)))
+}
+
+// accepted is an inbound stream. Its first deadline is the host's for the name of the protocol.
+type accepted struct {
+	network.Stream
+	timed atomic.Bool
+}
+
+func (s *accepted) SetDeadline(t time.Time) error {
+	if !s.timed.Swap(true) && !t.IsZero() {
+		t = time.Now().Add(negotiationTime)
+	}
+	return s.Stream.SetDeadline(t)
+}
