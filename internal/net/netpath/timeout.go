@@ -82,6 +82,7 @@ func WithExtension(ctx context.Context, first, most time.Duration, more func() t
 func Err(ctx context.Context, err error) error {
 	if errors.Is(err, context.Canceled) && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		step := strings.TrimSuffix(err.Error(), context.Canceled.Error())
+		step = strings.TrimSuffix(step, "operation was canceled") // package net's words for it
 		return fmt.Errorf("%s%w", step, context.DeadlineExceeded)
 	}
 	return err
