@@ -118,7 +118,7 @@ func (t *transfer) events(ctx context.Context, on listener, result any) error {
 	peek := func(kind string, line []byte) error {
 		if p := (Progress{}); kind == kindProgress && json.Unmarshal(line, &p) == nil {
 			begun = begun || p.Blocks > 0 || t.route == "doc/open"
-			if s := redial.State(p.Phase); s == redial.PeerAway || s == redial.Moving {
+			if s := redial.State(p.Phase); s == redial.PeerAway || s == redial.PeerSilent || s == redial.Moving {
 				t.patience.Tell(s)
 			}
 		}

@@ -237,18 +237,20 @@ func Denied(err error) bool {
 	return errno.Is(err, errno.ConnRefused) || errno.Is(err, errno.HostUnreachable)
 }
 
-// Unanswered reports whether a dial has timed out, and no address but a loopback one was Denied.
+// Gone reports whether the dial of a peer was Denied at another address than a loopback one, which every machine has.
+func Gone(err error) bool {
+	return anyAddr(err, func(t swarm.TransportError) bool { return Denied(t.Cause) && !manet.IsIPLoopback(t.Address) })
+}
+
+// Unanswered reports whether a dial has timed out, and the peer is not Gone.
 func Unanswered(err error) bool {
-	silent := timedOut(err)
-	for _, d := range dials(err) {
-		for _, t := range d.DialErrors {
-			if Denied(t.Cause) && !manet.IsIPLoopback(t.Address) {
-				return false
-			}
-			silent = silent || timedOut(t.Cause)
-		}
-	}
-	return silent
+	silent := timedOut(err) || anyAddr(err, func(t swarm.TransportError) bool { return timedOut(t.Cause) })
+	return silent && !Gone(err)
+}
+
+// anyAddr reports whether one of the failed addresses that a dial's error lists matches.
+func anyAddr(err error, matches func(swarm.TransportError) bool) bool {
+	return slices.ContainsFunc(dials(err), func(d *swarm.DialError) bool { return slices.ContainsFunc(d.DialErrors, matches) })
 }
 
 // From refines a cause by own, the addresses of this node's machine.

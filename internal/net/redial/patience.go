@@ -13,6 +13,7 @@ const (
 	Moving     State = "fetching"
 	PeerAway   State = "waiting"
 	DaemonAway State = "waiting-for-daemon"
+	PeerSilent State = "waiting-for-answer" // the transfer has not begun, and cannot tell a slow line from a sender that is gone
 )
 
 // Patience says how long a transfer that has begun waits for a lost source. With the zero value it fails at once.

@@ -341,7 +341,11 @@ func (r *Reader) Progress() exchange.Progress {
 			p.Arriving += more.Arriving
 		}
 	}
-	if s.wait != nil && s.wait.waiting.Load() {
+	switch {
+	case s.wait == nil:
+	case s.wait.awaitsFirstAnswer():
+		p.Phase = string(redial.PeerSilent)
+	case s.wait.waiting.Load():
 		p.Phase = string(redial.PeerAway)
 	}
 	return p

@@ -106,7 +106,7 @@ func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 			if w.paused() {
 				continue
 			}
-			if err := redial.DialOver(ctx, host, p, path); dialerr.Of(err) == dialerr.Banned && !w.paused() {
+			if err := w.dial(ctx, p, path); dialerr.Of(err) == dialerr.Banned && !w.paused() {
 				w.ban(p.ID)
 				return
 			} else if err != nil {
@@ -122,6 +122,15 @@ func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 			w.wake()
 		}
 	}
+}
+
+// dial makes one attempt to connect to a source. A first contact that has been answered and has failed shows a congested
+// line, on which a new handshake is no faster than an old one.
+func (w *wait) dial(ctx context.Context, p peer.AddrInfo, path netpath.Estimate) error {
+	if w.answered.Load() && !w.begun.Load() {
+		defer redial.Await(w.h.net.Host, p)()
+	}
+	return redial.DialOver(ctx, w.h.net.Host, p, path)
 }
 
 func (w *wait) paused() bool { return w.h.net.Paused != nil && w.h.net.Paused() }

@@ -34,6 +34,8 @@ const (
 	silentContactTime = time.Minute
 	// slowContactTime replaces it for an issuer that answers, but too slowly for a handshake and a proof.
 	slowContactTime = 3 * time.Minute
+	// usualContactTime is how long a first contact may take before the user is told: QUIC's head start, and TCP's handshake.
+	usualContactTime = 3 * time.Second
 	// awaitedMax is how many of a fetch's sources, the largest first, are waited for besides the ticket's issuer.
 	awaitedMax = 8
 	// The pause between two searches is the time waited divided by searchShare, within these bounds.
@@ -54,6 +56,7 @@ type wait struct {
 
 	watching   sync.Once
 	begun      atomic.Bool   // a block has arrived, or the ticket's issuer was ready to send one
+	answered   atomic.Bool   // the issuer has begun a handshake, or was connected after usualContactTime
 	waiting    atomic.Bool   // see redial.PeerAway
 	gets       atomic.Int32  // running calls of get
 	parked     atomic.Int32  // of these, those that the exchange has given up
@@ -178,28 +181,44 @@ func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
 	return errors.Is(err, dialerr.ErrNoHole) || slices.ContainsFunc(dialerr.Misses(err), isRelayed)
 }
 
-// issuerIsSlow reports whether the first contact with a ticket's issuer is still under way, or has only run out of time.
+// issuerIsSlow reports whether the first contact with a ticket's issuer is still under way, or may have failed for the
+// line's sake. A bad line ends attempts with many errors, so once it has shown itself, only the network's word counts.
 func (w *wait) issuerIsSlow(missing *exchange.NotFoundError) bool {
 	issuer, age := w.issuer().ID, time.Since(w.created)
 	if issuer == "" || age >= slowContactTime {
 		return false
 	}
 	c := w.session.ticket.dag.consulted.Load()
-	tried := c.running() || w.waited() > 0
+	isRetry := w.waited() > 0
+	tried := c.running() || isRetry
 	if tried && (w.h.connected(issuer) || redial.Promising(w.h.net.Host, issuer)) {
 		return true
 	}
-	if c != nil && c.slow.Load() {
-		return true
-	}
 
-	if age >= silentContactTime || redial.BehindNAT(w.h.net.Host, w.issuer()) {
+	err := missing.Reason.DialErr
+	if dialerr.Of(err) == dialerr.Stalled {
+		w.answered.Store(true)
+	}
+	switch {
+	case dialerr.Gone(err):
+		return false
+	case w.answered.Load(), c != nil && c.slow.Load():
+		return true
+	case age >= silentContactTime, redial.BehindNAT(w.h.net.Host, w.issuer()):
+		return false
+	default:
+		return isRetry || dialerr.Unanswered(err)
+	}
+}
+
+// awaitsFirstAnswer reports whether the fetch is held up by an issuer that has not connected in the usual time, and
+// that issuerIsSlow goes on trying.
+func (w *wait) awaitsFirstAnswer() bool {
+	issuer := w.issuer()
+	if issuer.ID == "" || w.begun.Load() || time.Since(w.created) < usualContactTime {
 		return false
 	}
-	if err := missing.Reason.DialErr; err != nil {
-		return dialerr.Unanswered(err)
-	}
-	return w.waited() > 0 // a retry may have joined the end of a search, or have connected just now
+	return !w.h.connected(issuer.ID) && !redial.BehindNAT(w.h.net.Host, issuer)
 }
 
 // wasReachable reports whether a peer could be asked throughout an attempt.
@@ -226,14 +245,18 @@ func (w *wait) issuer() peer.AddrInfo {
 	return peer.AddrInfo{}
 }
 
-// sources returns the peers that are waited for, the issuer first, and notes whether the fetch has begun.
+// sources returns the peers that are waited for, the issuer first, and notes how far the fetch has come.
 func (w *wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
 	issuer := w.issuer()
 	if issuer.ID != "" {
 		list = append(list, issuer)
 	}
-	if p.Blocks > 0 || p.Arriving > 0 || (issuer.ID != "" && w.proven(issuer.ID) && redial.Connected(w.h.net.Host, issuer.ID)) {
+	connected := issuer.ID != "" && redial.Connected(w.h.net.Host, issuer.ID)
+	if p.Blocks > 0 || p.Arriving > 0 || (connected && w.proven(issuer.ID)) {
 		w.begun.Store(true)
+	}
+	if connected && time.Since(w.created) >= usualContactTime {
+		w.answered.Store(true)
 	}
 	for _, s := range p.Sources[:min(len(p.Sources), awaitedMax)] {
 		if s.Bytes > 0 && s.Peer != issuer.ID {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
@@ -162,6 +164,50 @@ func TestAFileAtAPathKeepsWhatHasArrived(t *testing.T) {
 		})
 		if cost := w.measure(r.cat); cost.Bytes > int64(c.Size)*5/4 {
 			t.Errorf("%d bytes have arrived", cost.Bytes)
+		}
+	})
+}
+
+func TestAFirstContactOutlastsItsConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := Cell{RTT: 1500 * time.Millisecond, Load: OneFile, Size: 10e3}
+		files, name := dated(c)
+		w := overTCP(t, c)
+		sender := w.addNode()
+		r := w.share(sender, files, name)
+
+		// The connection ends before the ticket is proven, and the line is then down for longer than a dial lasts.
+		w.measure(r.get, func(ctx context.Context) error {
+			for len(r.Peers()) == 0 && backoff.Sleep(ctx, 100*time.Millisecond) {
+			}
+			time.Sleep(c.RTT / 2)
+			w.net.SetCut(0, 1, fabric.Drop)
+			w.setDown(true)
+			backoff.Sleep(ctx, 90*time.Second)
+			w.setDown(false)
+			return nil
+		})
+		r.check(t, files)
+	})
+}
+
+func TestASilentSenderShowsInSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := Cell{RTT: 50 * time.Millisecond, Load: OneFile, Size: 10e3}
+		files, name := dated(c)
+		w := overTCP(t, c)
+		sender := w.addNode()
+		r := receiver{Node: w.addNode(), root: w.add(sender, files, name, node.AddOptions{Share: new(node.ShareOptions)})}
+		w.setDown(true)
+		time.AfterFunc(5*time.Second, func() { w.setDown(false) })
+		must.Get(r.OpenTicket(t.Context(), must.Get(sender.Ticket(t.Context(), r.root.Root))))
+
+		client, told := r.client(t), false
+		w.measure(func(ctx context.Context) error { return r.tar(ctx, client) }, func(ctx context.Context) error {
+			return client.Watch(ctx, "tar", func(p control.Progress) { told = told || p.Phase == string(redial.PeerSilent) })
+		})
+		if !told {
+			t.Error("no report has shown that the sender is silent")
 		}
 	})
 }

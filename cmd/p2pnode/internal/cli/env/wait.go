@@ -60,14 +60,19 @@ func (a *Env) showState(s redial.State) {
 	if s == w.state {
 		return
 	}
+	was := w.state
 	w.state = s
 	if a.JSON && !a.printsContent() {
 		_ = a.Emit("progress", control.Progress{Phase: string(s)}) // printing the result reports a broken output
 	}
 	switch {
 	case w.bar.Load():
+	case s == redial.Moving && was == redial.PeerSilent:
+		a.Note("transfer started")
 	case s == redial.Moving:
 		a.Note("transfer resumed")
+	case s == redial.PeerSilent:
+		a.Note("%s; press Ctrl-C to stop", w.words())
 	default:
 		a.Note("%s; press Ctrl-C to stop, and repeat the command to resume", w.words())
 	}
@@ -97,6 +102,8 @@ func (w *waiting) words() string {
 	switch w.state {
 	case redial.PeerAway:
 		return fmt.Sprintf("waiting up to %s for the sender to come back", limit)
+	case redial.PeerSilent:
+		return "not connected yet: the sender is offline, or the line is slow or down; trying for a minute or more"
 	case redial.DaemonAway:
 		return fmt.Sprintf("waiting up to %s for the daemon to come back", limit)
 	}

@@ -216,7 +216,7 @@ func (d *downloads) list(context.Context, struct{}) (listed, error) {
 	for _, x := range copies {
 		if x.tree != nil {
 			p := x.tree.Progress()
-			if p.Phase != string(redial.PeerAway) {
+			if p.Phase != string(redial.PeerAway) && p.Phase != string(redial.PeerSilent) {
 				x.State = string(redial.Moving)
 			}
 			if p.Leaves > 0 {
