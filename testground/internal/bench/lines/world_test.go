@@ -78,9 +78,11 @@ func (w *world) addHost() (listen string, options []libp2p.Option) {
 	return w.net.Listen(netip.AddrPortFrom(addr, 4001)), []libp2p.Option{n.Transport(), libp2p.DisableIdentifyAddressDiscovery()}
 }
 
+// addNode makes a receiver a client of the DHT, as the commands do that run without a repo.
 func (w *world) addNode() *node.Node {
+	isReceiver := len(w.nics) > 0
 	listen, options := w.addHost()
-	n := must.Get(node.Open(w.Context(), node.Options{Network: "lines", NoMDNS: true, Listen: []string{listen}, Libp2p: options}))
+	n := must.Get(node.Open(w.Context(), node.Options{Network: "lines", NoMDNS: true, NoDHTServer: isReceiver, Listen: []string{listen}, Libp2p: options}))
 	w.Cleanup(func() { n.Close() })
 	return n
 }
