@@ -8,6 +8,7 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
@@ -125,9 +126,20 @@ func (x *Exchange) connect(ctx context.Context, p peer.ID) error {
 	return netpath.Err(dial, x.host.Connect(dial, peer.AddrInfo{ID: p}))
 }
 
-// negotiate finds a common protocol with a connected peer, unless identify has. libp2p gives identify up
+// negotiate finds the common protocols with a connected peer, unless identify has. libp2p gives identify up
 // for good after a few seconds, and a peer that serves a crowd takes longer to answer.
+//
+// The swarm protocol is offered first. A peer that is known to speak only bitswap would be asked by CID for blocks that
+// cannot resume, and for the same ones again once it turns out to be a member.
 func (x *Exchange) negotiate(ctx context.Context, p peer.ID) error {
+	if err := x.agree(ctx, p, x.spoken()); err != nil {
+		return err
+	}
+	return x.agree(ctx, p, protocols)
+}
+
+// agree finds the first of the offered protocols that a peer speaks, unless it is known to speak bitswap.
+func (x *Exchange) agree(ctx context.Context, p peer.ID, offered []protocol.ID) error {
 	if x.speaks(p, protocols) != "" {
 		return nil
 	}
@@ -140,7 +152,7 @@ func (x *Exchange) negotiate(ctx context.Context, p peer.ID) error {
 	}
 	defer cancel()
 
-	s, err := x.host.NewStream(ctx, p, protocols...)
+	s, err := x.host.NewStream(ctx, p, offered...)
 	if err != nil && x.host.Network().Connectedness(p) == network.Limited {
 		return dialerr.ErrNoHole
 	}

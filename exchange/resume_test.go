@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	"github.com/marcopolo/simnet"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -375,6 +376,23 @@ func TestMuteProviderIsGivenUp(t *testing.T) {
 		o := <-fetching(l.ctx, l.x, root, root)
 		if took := time.Since(began); !errors.Is(o.err, block.ErrNotFound) || took > 45*time.Second {
 			l.t.Errorf("%v, after %v", o.err, took)
+		}
+	})
+}
+
+// On a congested line identify times out. The sender must not then be taken for one that speaks only bitswap.
+func TestUnidentifiedSenderJoinsTheSwarm(t *testing.T) {
+	onBadLine(t, 100*time.Millisecond, func(l *badLine) {
+		root, sender := l.photo("three leaves"), l.sender(10*mbit)
+		for _, h := range []host.Host{sender, l.receiver} {
+			h.RemoveStreamHandler(identify.ID)
+			h.RemoveStreamHandler(identify.IDPush)
+		}
+		l.start(exchange.Options{Finder: named{root, sender}})
+
+		l.get(root, 5*time.Second, 1.05)
+		if size := l.x.Stats().Swarm.BytesIn; size != photoSize {
+			t.Errorf("%d bytes have come by the swarm protocol", size)
 		}
 	})
 }
