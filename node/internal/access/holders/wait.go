@@ -154,7 +154,8 @@ func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, sle
 	case len(sources) == 0: // they were forgotten in a restart
 		return missing.Reason.Phase != exchange.PhaseRefused
 	case issuer.ID == sources[0].ID: // other receivers have no more than the issuer
-		return wasUnreachable(issuer)
+		// On a congested line the proof may pass, while the exchange cannot agree on a protocol and asks nobody.
+		return missing.Reason.Asked == 0 || wasUnreachable(issuer)
 	}
 	return slices.ContainsFunc(sources, wasUnreachable)
 }
