@@ -2,7 +2,9 @@ package exchange_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,8 +14,10 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/metrics"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	"github.com/marcopolo/simnet"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -355,6 +359,40 @@ func TestLeafRootOfAnEarlierRelease(t *testing.T) {
 		p.say(p.data, frame.Index{Channel: channel, Leaves: 1, Pushed: 1}, frame.Block{Channel: channel, Data: data})
 		if o := <-got; o.err != nil || len(l.judge.told) > 0 {
 			t.Errorf("%v, and %d faults", o.err, len(l.judge.told))
+		}
+	})
+}
+
+// A provider that has never answered has nothing under way, so there is no outage to sit out.
+func TestMuteProviderIsGivenUp(t *testing.T) {
+	forShapes(t, 50*time.Millisecond, func(l *badLine, root cid.Cid) {
+		mute := l.host(mbit, mbit)
+		for _, id := range exchange.Protocols() {
+			mute.SetStreamHandler(id, func(s network.Stream) { io.Copy(io.Discard, s) })
+		}
+		l.start(exchange.Options{Finder: named{root, mute}})
+
+		began := time.Now()
+		o := <-fetching(l.ctx, l.x, root, root)
+		if took := time.Since(began); !errors.Is(o.err, block.ErrNotFound) || took > 45*time.Second {
+			l.t.Errorf("%v, after %v", o.err, took)
+		}
+	})
+}
+
+// On a congested line identify times out. The sender must not then be taken for one that speaks only bitswap.
+func TestUnidentifiedSenderJoinsTheSwarm(t *testing.T) {
+	onBadLine(t, 100*time.Millisecond, func(l *badLine) {
+		root, sender := l.photo("three leaves"), l.sender(10*mbit)
+		for _, h := range []host.Host{sender, l.receiver} {
+			h.RemoveStreamHandler(identify.ID)
+			h.RemoveStreamHandler(identify.IDPush)
+		}
+		l.start(exchange.Options{Finder: named{root, sender}})
+
+		l.get(root, 5*time.Second, 1.05)
+		if size := l.x.Stats().Swarm.BytesIn; size != photoSize {
+			t.Errorf("%d bytes have come by the swarm protocol", size)
 		}
 	})
 }

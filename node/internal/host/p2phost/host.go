@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// quicDelay is the head start of TCP over QUIC on private addresses.
-	quicDelay = 150 * time.Millisecond
+	// quicDelay is the head start of TCP over QUIC on private addresses. TCP's first answer may wait in a slow line's queue.
+	quicDelay = 750 * time.Millisecond
 	// browserDelay is the head start of both over WebTransport and WebRTC there.
 	browserDelay = time.Second
 	// tcpDelay is the head start of QUIC over TCP on public ones. Kubo and earlier releases punch a hole only by the
@@ -52,7 +52,7 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	}
 
 	route := proxyws.FromEnvironment(o.Logger)
-	opts = append(opts, connections(o), identity(key), security, muxer, smallPeerstore, limitDials)
+	opts = append(opts, connections(o), identity(key), security, muxer, awaitNegotiation, smallPeerstore, limitDials)
 	untimed := tcp.WithConnectionTimeout(0) // see limitDials
 	overTCP, overQUIC := libp2p.Transport(tcp.NewTCPTransport, untimed), libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC())
 	if o.Multipath != nil {

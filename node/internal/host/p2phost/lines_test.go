@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -17,12 +18,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/test"
 	"github.com/libp2p/go-libp2p/core/transport"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
@@ -36,11 +39,12 @@ func virtualHost(t *testing.T, options ...libp2p.Option) host.Host {
 }
 
 // scripted is a transport without sockets. Port 1 is silent, port 2 refuses, and port 3 answers after 2 s and then hangs.
+// Port 4 does so at once.
 type scripted struct{ transport.Transport }
 
-func (scripted) Protocols() []int          { return []int{ma.P_TCP} }
-func (scripted) CanDial(ma.Multiaddr) bool { return true }
-func (scripted) Proxy() bool               { return false }
+func (scripted) Protocols() []int            { return []int{ma.P_TCP} }
+func (scripted) CanDial(a ma.Multiaddr) bool { return !maddr.IsQUIC(a) }
+func (scripted) Proxy() bool                 { return false }
 
 func (scripted) DialWithUpdates(ctx context.Context, a ma.Multiaddr, _ peer.ID, updates chan<- transport.DialUpdate) (transport.CapableConn, error) {
 	switch must.Get(a.ValueForProtocol(ma.P_TCP)) {
@@ -48,6 +52,8 @@ func (scripted) DialWithUpdates(ctx context.Context, a ma.Multiaddr, _ peer.ID, 
 		return nil, syscall.ECONNREFUSED
 	case "3":
 		backoff.Sleep(ctx, 2*time.Second)
+		fallthrough
+	case "4":
 		updates <- transport.DialUpdate{Kind: transport.UpdateKindHandshakeProgressed, Addr: a}
 	}
 	<-ctx.Done()
@@ -91,6 +97,42 @@ func TestDialsLastAsLongAsTheyPromise(t *testing.T) {
 	}
 }
 
+// scriptedQUIC refuses every dial, and notes its time.
+type scriptedQUIC struct {
+	transport.Transport
+	dialledAt time.Time
+}
+
+func (*scriptedQUIC) Protocols() []int            { return []int{ma.P_QUIC_V1} }
+func (*scriptedQUIC) CanDial(a ma.Multiaddr) bool { return maddr.IsQUIC(a) }
+func (*scriptedQUIC) Proxy() bool                 { return false }
+
+func (q *scriptedQUIC) Dial(context.Context, ma.Multiaddr, peer.ID) (transport.CapableConn, error) {
+	q.dialledAt = time.Now()
+	return nil, syscall.ECONNREFUSED
+}
+
+func TestQUICYieldsToAnAnsweredHandshake(t *testing.T) {
+	for overTCP, want := range map[string]time.Duration{
+		"/ip4/10.0.0.1/tcp/1": quicDelay,
+		"/ip4/10.0.0.1/tcp/4": 4 * time.Second, // the handshake's time
+		"/ip4/10.0.0.2/tcp/4": quicDelay,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			quic := new(scriptedQUIC)
+			h := virtualHost(t, libp2p.NoListenAddrs, libp2p.SwarmOpts(swarm.WithDialRanker(rankDials)),
+				libp2p.Transport(func() scripted { return scripted{} }), libp2p.Transport(func() *scriptedQUIC { return quic }))
+			addrs := []ma.Multiaddr{ma.StringCast(overTCP), ma.StringCast("/ip4/10.0.0.1/udp/1/quic-v1")}
+
+			began := time.Now()
+			h.Connect(t.Context(), peer.AddrInfo{ID: test.RandPeerIDFatal(t), Addrs: addrs})
+			if got := quic.dialledAt.Sub(began); (got - want).Abs() > time.Second/4 {
+				t.Errorf("beside %s, QUIC is dialled after %v, want %v", overTCP, got, want)
+			}
+		})
+	}
+}
+
 func TestIdentifyBehindAFullQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := fabric.New(fabric.Options{Congestion: true, Latency: func(_, _ netip.Addr) time.Duration { return 3 * time.Second }})
@@ -109,6 +151,29 @@ func TestIdentifyBehindAFullQueue(t *testing.T) {
 		}
 		if got := netpath.Stretch(a, time.Second); got <= time.Second {
 			t.Errorf("a lookup's second lasts %v", got)
+		}
+	})
+}
+
+func TestAStreamMayNameItsProtocolLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := fabric.New(fabric.Options{})
+		t.Cleanup(func() { f.Close() })
+		at := func(ip string) host.Host {
+			return virtualHost(t, f.NIC(netip.MustParseAddr(ip), fabric.Line{}).Transport(), libp2p.ListenAddrStrings("/ip4/"+ip+"/tcp/1"), awaitNegotiation)
+		}
+		a, b := at("10.0.0.1"), at("10.0.0.2")
+		var handled atomic.Bool
+		b.SetStreamHandler("/late", func(network.Stream) { handled.Store(true) })
+		must.Succeed(t, a.Connect(t.Context(), *host.InfoFromHost(b)))
+
+		s := must.Get(a.Network().NewStream(t.Context(), b.ID()))
+		must.Get(io.WriteString(s, "\x13/multistream/1.0.0\n"))
+		time.Sleep(negotiationTime - time.Second)
+		must.Get(io.WriteString(s, "\x06/late\n"))
+		time.Sleep(time.Second)
+		if !handled.Load() {
+			t.Error("the stream is not handled")
 		}
 	})
 }
