@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
@@ -11,6 +13,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
+
+// erasuresMax is how many documents share one erasure, during which the database takes no other write.
+const erasuresMax = 256
 
 // Forget leaves a document's topic and deletes the document, including commits that no peer
 // has. The document disappears at once; Forget returns when its data is deleted, in batches.
@@ -51,7 +56,25 @@ func (r *Replica) findLocal(ctx context.Context, nameOrID string) (*Doc, error) 
 	return d, err
 }
 
-func (r *Replica) forget(ctx context.Context, d *Doc) error {
+// forget deletes documents. One that fails stops no other.
+func (r *Replica) forget(ctx context.Context, docs ...*Doc) error {
+	var ids []commit.ID
+	var failed error
+	for _, d := range docs {
+		if err := d.markForgotten(ctx); err != nil {
+			failed = cmp.Or(failed, err)
+			continue
+		}
+		ids = append(ids, d.id)
+	}
+	if len(ids) == 0 {
+		return failed
+	}
+	return cmp.Or(failed, r.awaitPurge(ctx, ids))
+}
+
+// markForgotten makes a document disappear. Its data stays until it is purged.
+func (d *Doc) markForgotten(ctx context.Context) error {
 	turn, err := d.stored.TakeTurn(ctx)
 	if err != nil {
 		return err
@@ -64,8 +87,13 @@ func (r *Replica) forget(ctx context.Context, d *Doc) error {
 
 	d.stored.AwaitTasks()
 	d.forgetPeers(ctx)
+	return nil
+}
+
+// awaitPurge purges forgotten documents in the background, and waits for that until ctx ends.
+func (r *Replica) awaitPurge(ctx context.Context, ids []commit.ID) error {
 	swept := make(chan error, 1)
-	if !r.set.Spawn(func() { swept <- r.purge(d.id) }) {
+	if !r.set.Spawn(func() { swept <- r.purge(ids) }) {
 		return fmt.Errorf("%w: %w", stored.ErrSweeping, ErrClosed)
 	}
 	select {
@@ -105,21 +133,59 @@ func (d *Doc) unregister() {
 	r.purging[d.id] = struct{}{}
 }
 
-// purge deletes the data of a forgotten document. It stops early if the replica is closed.
-func (r *Replica) purge(id commit.ID) error {
-	if err := r.set.Dropped.Delete(context.Background(), id); err != nil { // before Purge, which removes the marker that makes a restart try again
+// purge deletes the data of forgotten documents. It stops early if the replica is closed.
+func (r *Replica) purge(ids []commit.ID) error {
+	var failed error
+	for part := range slices.Chunk(ids, erasuresMax) {
+		failed = cmp.Or(failed, r.purgeTogether(context.Background(), part))
+	}
+	return failed
+}
+
+// purgeTogether purges documents with one erasure, since each rewrites files of the database. One that fails stops no other.
+func (r *Replica) purgeTogether(ctx context.Context, ids []commit.ID) error {
+	var due erasure
+	var purged []commit.ID
+	var failed error
+	for _, id := range ids {
+		if err := r.purgeKeys(ctx, id, &due); err != nil {
+			failed = cmp.Or(failed, err)
+			continue
+		}
+		purged = append(purged, id)
+	}
+	if len(due.prefixes) > 0 {
+		if err := r.o.Store.(store.Eraser).Erase(ctx, due.prefixes); err != nil {
+			return fmt.Errorf("erase forgotten documents: %w", err)
+		}
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, id := range purged {
+		delete(r.purging, id)
+	}
+	return failed
+}
+
+// purgeKeys deletes a document's keys. If the store is an Eraser, it adds their bytes to an erasure.
+func (r *Replica) purgeKeys(ctx context.Context, id commit.ID, due *erasure) error {
+	if err := r.set.Dropped.Delete(ctx, id); err != nil { // before Purge, which removes the marker that makes a restart try again
 		return err
 	}
 	var eraser store.Eraser
-	if e, ok := r.o.Store.(store.Eraser); ok {
-		eraser = dropped.Eraser{Eraser: e, Doc: id}
+	if _, ok := r.o.Store.(store.Eraser); ok {
+		eraser = dropped.Eraser{Eraser: due, Doc: id}
 	}
-	if err := r.store.Purge(context.Background(), id, eraser, r.alive); err != nil {
-		return err
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.purging, id)
+	return r.store.Purge(ctx, id, eraser, r.alive)
+}
+
+// An erasure is a store.Eraser that only collects its prefixes. They include the marker of each purge, so a crash before the
+// real erasure leaves the purge pending.
+type erasure struct{ prefixes []string }
+
+func (e *erasure) Erase(_ context.Context, prefixes []string) error {
+	e.prefixes = append(e.prefixes, prefixes...)
 	return nil
 }
 
@@ -129,12 +195,13 @@ func (r *Replica) resumePurges(ctx context.Context) error {
 	for _, id := range ids {
 		r.purging[id] = struct{}{}
 	}
-	for _, id := range ids {
-		r.set.Spawn(func() {
-			if err := r.purge(id); err != nil && !errors.Is(err, ErrClosed) {
-				r.log.Warn("remove forgotten document", "doc", id, "err", err)
-			}
-		})
+	if len(ids) == 0 {
+		return err
 	}
+	r.set.Spawn(func() {
+		if err := r.purge(ids); err != nil && !errors.Is(err, ErrClosed) {
+			r.log.Warn("remove forgotten document", "err", err)
+		}
+	})
 	return err
 }
