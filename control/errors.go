@@ -106,8 +106,9 @@ func specificClasses() []class {
 		// Workspaces
 		{CodeAuth, "to see what it needs: p2pnode workspace status WORKSPACE", true, is(replica.ErrHeld)},
 		{CodeUsage, "to list the workspaces: p2pnode workspace ls", false, is(replica.ErrInWorkspace, replica.ErrNoWorkspace)},
-		{CodeUsage, "that is the list of a workspace; to edit one of its documents, name it as WORKSPACE/NAME; to change the list: p2pnode workspace add, rename or unlist", false, is(crdt.ErrReserved)},
+		{CodeUsage, "that is the list of a workspace; to edit one of its documents, name it as WORKSPACE/NAME; to change the list: p2pnode workspace add, rename, delete or unlist", false, is(crdt.ErrReserved)},
 		{CodeUsage, "to delete it with all its documents: p2pnode workspace forget WORKSPACE", false, is(replica.ErrHasDocs)},
+		{CodeUsage, "", false, is(replica.ErrNoticesFull)},
 		// Keepers
 		{CodeFull, "the edits are safe on this node; repeat the command when the keeper has room", true, is(replica.ErrQuota)},
 		{CodeAuth, "to print this device's peer ID: p2pnode id", false, is(replica.ErrNotServed)},

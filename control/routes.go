@@ -210,6 +210,11 @@ func (s *server) memberRoutes() []route {
 		{"POST", "workspace/settle", s.events(s.onWorkspace(workspaceSettle))},
 		{"POST", "workspace/keeper/wait", s.events(s.onWorkspace(workspaceWaitKept))},
 		{"POST", "workspace/forget", s.events(s.onWorkspace(workspaceForget))},
+		// api_workspace_trash.go
+		{"POST", "workspace/delete", s.events(s.onWorkspace(workspaceDelete))},
+		{"GET", "workspace/trash", s.events(s.onWorkspace(workspaceTrash))},
+		{"POST", "workspace/restore", s.events(s.onWorkspace(workspaceRestore))},
+		{"POST", "workspace/purge", s.events(s.onWorkspace(workspacePurge))},
 		// api_device.go
 		{"POST", "device/link", s.events(with(flag("internet"), s.deviceLink))},
 		{"POST", "device/join", s.events(checked(s.deviceJoin))},

@@ -47,7 +47,7 @@ func (n *Node) prepareDocs(k crypto.PrivKey, o Options) {
 	if err != nil || k.Type() != crypto.Ed25519 {
 		d.refusal = ErrKeyType
 	}
-	d.options = replica.Options{Store: n.guardedState(), Key: ed25519.PrivateKey(raw), Window: o.DocWindow, Host: n.host,
+	d.options = replica.Options{Store: n.guardedState(), Key: ed25519.PrivateKey(raw), Window: o.DocWindow, TrashTime: o.TrashTime, Host: n.host,
 		OnFault: n.scores.Report, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), AutoCompact: o.AutoCompact, Logger: o.Logger,
 		OnServing: sync.OnceFunc(func() { close(d.serving) })}
 	if n.topics != nil {

@@ -172,6 +172,9 @@ type Options struct {
 	// takes that much longer; with 0, each is a commit.
 	DocWindow time.Duration
 
+	// TrashTime is how long the node keeps a deleted document of a workspace; at least a minute. 0 means 30 days.
+	TrashTime time.Duration
+
 	// AutoCompact drops the old history of private documents, 30 days after all their writers have agreed.
 	AutoCompact bool
 

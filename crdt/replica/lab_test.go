@@ -50,16 +50,21 @@ func inLabWith(t *testing.T, latency time.Duration, f func(l *lab)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 		defer cancel()
-		l := &lab{t: t, ctx: ctx}
-		l.net = fabric.New(fabric.Options{Latency: func(a, b netip.Addr) time.Duration { return latency }, Seed: 1})
-		defer func() {
-			for _, end := range slices.Backward(l.ends) {
-				end()
-			}
-			l.net.Close()
-		}()
+		l := &lab{t: t, ctx: ctx, net: fabricOf(latency)}
+		defer l.end()
 		f(l)
 	})
+}
+
+func fabricOf(latency time.Duration) *fabric.Fabric {
+	return fabric.New(fabric.Options{Latency: func(a, b netip.Addr) time.Duration { return latency }, Seed: 1})
+}
+
+func (l *lab) end() {
+	for _, end := range slices.Backward(l.ends) {
+		end()
+	}
+	l.net.Close()
 }
 
 // keyOf is the key of the n-th person.

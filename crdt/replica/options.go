@@ -19,6 +19,9 @@ import (
 // horizonWaitDefault leaves time to notice a stolen device, or to bring an old backup online.
 const horizonWaitDefault = 30 * 24 * time.Hour
 
+// trashTimeDefault lets a member return from a long holiday and still find a deleted document.
+const trashTimeDefault = 30 * 24 * time.Hour
+
 // FaultKind is a way for a peer to misbehave, in any protocol. Its methods Protocol and String name it, and Weight
 // returns its penalty to a peer score, from 0 to 100.
 type FaultKind = fault.Kind
@@ -53,6 +56,9 @@ type Options struct {
 	// HorizonWait is how long Doc.Compact keeps a private document's history after this node saw a horizon take
 	// effect. Default 30 days.
 	HorizonWait time.Duration
+	// TrashTime is how long this device keeps a deleted document of a workspace after it saw the deletion. On a
+	// manager's device it also decides when keepers are told to drop it. Default 30 days; at least a minute.
+	TrashTime time.Duration
 	// AutoCompact has Run compact each private document whose history is long, as calls of Doc.Compact would.
 	// Default: only a keeper compacts by itself.
 	AutoCompact bool
@@ -77,6 +83,8 @@ func (o Options) check() (Options, error) {
 		return o, fmt.Errorf("Options.Key has %d bytes, an Ed25519 private key has %d", len(o.Key), ed25519.PrivateKeySize)
 	case o.HorizonWait < 0:
 		return o, fmt.Errorf("Options.HorizonWait is negative: %v", o.HorizonWait)
+	case o.TrashTime != 0 && o.TrashTime < time.Minute:
+		return o, fmt.Errorf("Options.TrashTime is less than a minute: %v", o.TrashTime)
 	case o.Interval < 0:
 		return o, fmt.Errorf("Options.Interval is negative: %v", o.Interval)
 	}
@@ -84,6 +92,7 @@ func (o Options) check() (Options, error) {
 	o.MemorySizeMax = cmp.Or(o.MemorySizeMax, memoryDefault)
 	o.Interval = cmp.Or(o.Interval, intervalDefault)
 	o.HorizonWait = cmp.Or(o.HorizonWait, horizonWaitDefault)
+	o.TrashTime = cmp.Or(o.TrashTime, trashTimeDefault)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.OnFault = fault.Tee(o.OnFault, reportTo(o.Judge))
 	return o, nil

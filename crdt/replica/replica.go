@@ -205,7 +205,7 @@ func (r *Replica) openDocs(ctx context.Context) error {
 		return err
 	}
 	r.mesh = meshsync.New(r.private.meshOptions())
-	r.spaces = spaces.NewSet(r.set, &r.station, r.mesh, library{r})
+	r.spaces = spaces.NewSet(r.set, &r.station, r.mesh, library{r}, r.o.TrashTime)
 	r.departures = departure.Preparer{Set: r.set, Spaces: r.spaces, Attachments: r.o.Keep.Attachments}
 	for id, name := range names {
 		d := r.add(id, name, r.shelf(private[id]))

@@ -123,7 +123,7 @@ func (r *Replica) Workspaces(ctx context.Context) (list []*Workspace, _ error) {
 func (d *Doc) IsWorkspace() bool { return d.place.Indexed() != nil }
 
 // Index returns the document that stands for the workspace. Its ID, name, tickets, roles and keepers are the
-// workspace's, and [Replica.Recover] takes it. An edit of its keys "docs" and "kept" fails with [crdt.ErrReserved].
+// workspace's, and [Replica.Recover] takes it. An edit of the keys that hold the list fails with [crdt.ErrReserved].
 func (w *Workspace) Index() *Doc {
 	if w.index == nil { // a zero Workspace
 		return new(Doc)
@@ -137,7 +137,7 @@ type WorkspaceDoc struct {
 	Name string // the same for all members; may be ""
 }
 
-// Docs returns the workspace's documents, sorted by name and ID. Some may not have arrived yet.
+// Docs returns the workspace's documents, sorted by name and ID, without deleted ones. Some may not have arrived yet.
 func (w *Workspace) Docs(ctx context.Context) (list []WorkspaceDoc, err error) {
 	entries, err := w.inner.Docs(ctx)
 	return convert(entries, exportEntry), err
@@ -161,7 +161,7 @@ func (w *Workspace) Rename(ctx context.Context, nameOrID, name string) error {
 // Open returns a document by its name or ID, and fetches it if need be. Of several with one name, all members get the
 // same. The error is [ErrUnknown] if the workspace has no such document, and [ErrUnreachable] if no member or keeper
 // has begun to send it within five seconds. Without a sync of the list, ErrUnknown comes with [ErrOffline] or
-// ErrUnreachable.
+// ErrUnreachable. A document in the trash opens only by its ID.
 func (w *Workspace) Open(ctx context.Context, nameOrID string) (d *Doc, err error) {
 	return w.Index().replica.exportDoc(w.inner.Open(ctx, nameOrID))
 }

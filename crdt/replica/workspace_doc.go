@@ -42,6 +42,12 @@ func (v view[D]) Sponsor(doc commit.ID, first block.Block, asker commit.Author) 
 	return w.Index().ID(), true
 }
 
+// Discarded reports whether the managers of the workspace to which a document belongs have told its keepers to drop it.
+func (v view[D]) Discarded(doc commit.ID, first block.Block) bool {
+	w := v.r.spaces.Named(doc, first)
+	return w != nil && w.Team().Fate(doc).EndsKeeping()
+}
+
 // library implements spaces.Library.
 type library struct{ r *Replica }
 
@@ -69,10 +75,17 @@ func (l library) Obtain(ctx context.Context, id commit.ID, fill func(*spaces.Doc
 	return err
 }
 
-func (l library) Forget(ctx context.Context, doc *spaces.Doc) error {
-	d, err := l.r.Lookup(doc.ID())
-	if err != nil {
+func (l library) Forget(ctx context.Context, docs ...*spaces.Doc) error {
+	if err := l.r.alive(); err != nil {
 		return err
 	}
-	return l.r.forget(ctx, d)
+	var here []*Doc
+	for _, doc := range docs {
+		if d := l.r.byID(doc.ID()); d != nil {
+			here = append(here, d)
+		}
+	}
+	return l.r.forget(ctx, here...)
 }
+
+func (l library) OfferAgain(doc commit.ID, keeper commit.Author) { l.r.private.OfferAgain(doc, keeper) }

@@ -20,8 +20,7 @@ import (
 )
 
 // The histories of package workspace try its rules, one write at a time. These have whole replicas in virtual time, and so
-// also try the waits and limits. A seed fixes the steps, but not the order of goroutines. They use only calls that
-// release 0.5.0 has too.
+// also try the waits and limits. A seed fixes the steps, but not the order of goroutines.
 
 var (
 	teamHistories = flag.Uint64("histories", testbed.Size[uint64](3, 20), "the number of seeded histories of a workspace")
@@ -39,7 +38,8 @@ type story struct {
 	notes    []*note
 	changes  []*roleChange
 	horizons []horizon
-	trace    []string
+	life
+	trace []string
 }
 
 // horizon is a compaction that needed no vote of a person, who was no writer then. It excludes that person's edits of
@@ -74,7 +74,7 @@ func TestWorkspaceHistories(t *testing.T) {
 	}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := &story{rand: rand.New(rand.NewPCG(seed, 0)), key: replica.NewRecoveryKey()}
+			s := &story{rand: rand.New(rand.NewPCG(seed, 0)), key: replica.NewRecoveryKey(), life: newLife(seed)}
 			defer func() {
 				if t.Failed() {
 					t.Logf("-histories.first %d:\n%s", seed, strings.Join(s.trace, "\n"))
@@ -85,9 +85,11 @@ func TestWorkspaceHistories(t *testing.T) {
 				s.begin(l)
 				for range 10 {
 					s.step()
+					s.live()
 				}
 				s.heal()
 				promised += s.check()
+				s.checkLife()
 			})
 		})
 	}
@@ -113,7 +115,7 @@ func (s *story) done(err error) bool {
 func (s *story) begin(l *lab) {
 	s.lab = l
 	for n := range byte(4) {
-		s.people = append(s.people, s.dialling(n+1, nil))
+		s.people = append(s.people, s.person(n+1, s.options()))
 	}
 	members := []commit.Grant{grantTo(2, commit.Manage), grantTo(3, commit.Write), grantTo(4, commit.Write)}
 	must.Get(s.people[0].CreateWorkspace(s.ctx, "acme", replica.PrivateOptions{Recovery: s.key.Card(), Members: members}))
@@ -173,7 +175,7 @@ func (s *story) restart(who int) {
 	s.log("%d restarts", who)
 	p := s.people[who]
 	p.stop()
-	p.run(byte(who+1), replica.Options{Locator: new(dialOnly)})
+	p.run(byte(who+1), s.options())
 }
 
 func (s *story) create(who int) {
@@ -391,7 +393,7 @@ func (s *story) remedy(who int, d replica.PendingDoc) {
 func (s *story) agree() bool {
 	for i, page := range s.pages {
 		own, err := s.people[0].Lookup(page)
-		if err != nil {
+		if err != nil || !s.isListed(0, page) { // each device drops a deleted page in its own time
 			continue
 		}
 		for _, who := range s.members() {
@@ -412,7 +414,7 @@ func (s *story) check() (promised int) {
 		}
 		promised += len(x.promised)
 		for _, n := range x.promised {
-			if !s.shows(0, n) {
+			if !s.shows(0, n) && !s.mayBeLost(n.page) {
 				s.t.Errorf("%s is void, although an online member had it", n.key)
 			}
 		}

@@ -28,7 +28,8 @@ func (e Refusal) Error() string {
 	case keep.NotGranted:
 		return "the keeper was removed from this document; a manager can add it again"
 	case keep.Dropped:
-		return "the keeper's operator has dropped this document; a manager can add the keeper again, or remove it"
+		return "the keeper's operator has dropped this document; a manager can add the keeper again, or remove it; " +
+			"if it has expired in a workspace's trash, restore it and sync with a manager"
 	case keep.OwnerQuota:
 		return "the keeper's quota for this owner is full; its operator must raise keep_owner_quota or drop a document"
 	case keep.TotalQuota:

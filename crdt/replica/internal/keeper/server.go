@@ -34,10 +34,17 @@ type Copy interface {
 	Forget(context.Context) error
 }
 
-// Library holds the device's documents, kept or not.
-type Library interface {
+// Workspaces knows what the indexes on this device say about a document with this first commit.
+type Workspaces interface {
 	// Sponsor returns the index of the workspace to which a document belongs, if the asker writes in that workspace.
 	Sponsor(doc commit.ID, first block.Block, asker commit.Author) (index commit.ID, ok bool)
+	// Discarded reports whether the managers of that workspace have told its keepers to drop the document.
+	Discarded(doc commit.ID, first block.Block) bool
+}
+
+// Library holds the device's documents, kept or not.
+type Library interface {
+	Workspaces
 	// Find returns a document, or nil. It also answers during a shutdown, when no document must count as gone.
 	Find(commit.ID) Copy
 	// List returns the private documents.

@@ -228,6 +228,9 @@ func (k *Server) decide(ctx context.Context, q *request, proof *keep.Proof) (Cop
 	case k.ledger.Dropped(q.Doc) && (q.Kind != keep.Add || proof.Role(q.asker) < commit.Manage):
 		// The operator has dropped it, and only an Add by a manager brings it back.
 		return nil, keep.Dropped
+	case k.docs.Discarded(q.Doc, proof.First):
+		// The asker has not heard that the document has left its workspace's trash.
+		return nil, keep.Dropped
 	}
 
 	if s := k.ledger.Room(owner, keep.DocSize+int64(proof.First.Size())); !kept && s != keep.OK {

@@ -54,6 +54,14 @@ func (b *backlog) take() (ids []commit.ID, all bool) {
 	return ids, all
 }
 
+// putBack undoes take.
+func (b *backlog) putBack(ids []commit.ID, all bool) {
+	b.add(ids...)
+	if all {
+		b.addAll()
+	}
+}
+
 // workOff calls f for the documents of a backlog, up to limit at once. Those for which it fails stay.
 func (w *Workspace) workOff(ctx context.Context, b *backlog, limit int, f func(*workspace.Listing, commit.ID) error) error {
 	ids, all := b.take()
@@ -82,7 +90,7 @@ func (w *Workspace) workOff(ctx context.Context, b *backlog, limit int, f func(*
 	return err
 }
 
-// allIDs returns the documents that are listed or here.
+// allIDs returns the documents that are listed or here, but for those that have left the trash for good.
 func (w *Workspace) allIDs(ctx context.Context, l *workspace.Listing) []commit.ID {
 	here := w.Present(ctx, l)
 	ids := l.IDs()
@@ -90,7 +98,7 @@ func (w *Workspace) allIDs(ctx context.Context, l *workspace.Listing) []commit.I
 		ids = append(ids, d.id)
 	}
 	slices.SortFunc(ids, commit.ID.Compare)
-	return slices.DeleteFunc(slices.Compact(ids), w.space.isForeign)
+	return slices.DeleteFunc(slices.Compact(ids), func(id commit.ID) bool { return w.space.isForeign(id) || w.isGone(ctx, l, id) })
 }
 
 // revisit has all passes look at some documents of a space.

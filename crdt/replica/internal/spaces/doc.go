@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 var errNoIndex = fmt.Errorf("%w: this device lacks that workspace; join it, or copy the document: p2pnode doc fork --private", workspace.ErrHeld)
@@ -142,6 +143,9 @@ func (d *Doc) NoteLog(s *stored.State, amended bool) {
 	if replaced {
 		d.spaces.revisitAll(sp)
 	}
+	if replaced && in.kind == workspace.Index { // the commits that it has skipped may have touched any entry
+		sp.toRecount.addAll()
+	}
 }
 
 // NoteWritten follows NoteLog after a write. The document is locked.
@@ -166,14 +170,18 @@ func (d *Doc) noteEntries(sp *space, c *stored.Change) {
 	for _, b := range slices.Concat(c.Own, c.Report.Applied) {
 		touched.Add(c.State.Core, b)
 	}
+	sp.toRecount.add(touched.Trash...) // ahead of the listing: see Workspace.count
 	if l := inSpace(c.State).listing; l != nil {
 		l.Update(c.State.Core, touched)
 	}
 
+	if touched.All || len(touched.Trash) > 0 {
+		notify.Send(d.spaces.expire)
+	}
 	if touched.All || touched.Kept {
 		d.spaces.revisitAll(sp)
 	} else {
-		d.spaces.revisit(sp, touched.Docs...)
+		d.spaces.revisit(sp, slices.Concat(touched.Docs, touched.Trash)...)
 	}
 }
 
@@ -210,6 +218,9 @@ func (d *Doc) noteAmendments(s *stored.State, key workspace.Key) {
 			sp.prolong()
 		}
 		d.spaces.revisit(sp, d.id)
+		if team := sp.team.Load(); team != nil && team.Fate(d.id) != workspace.Unnoticed {
+			notify.Send(d.spaces.expire)
+		}
 	}
 }
 
@@ -232,6 +243,7 @@ func (d *Doc) noteTeam(team *workspace.Team, key workspace.Key) {
 		d.set.Store.NoteMembers(doc.id)
 	}
 	d.spaces.revisitAll(sp)
+	notify.Send(d.spaces.expire)
 	sp.announce(d.id)
 
 	if d.space.Swap(sp) == nil {

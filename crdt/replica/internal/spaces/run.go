@@ -30,12 +30,13 @@ const (
 // errDeferred ends a pass that is left to another device for now.
 var errDeferred = errors.New("the author of the last change of members may still be at work")
 
-// Run amends and fetches the documents of all workspaces until ctx ends. Each job has its own loop, so that no
+// Run amends, fetches and drops the documents of all workspaces until ctx ends. Each job has its own loop, so that no
 // download delays a removal.
 func (x *Set) Run(ctx context.Context) {
 	arrivals := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
 		if device, err := roster.Device(c.RemotePeer()); err == nil && x.mesh.Knows(device) {
 			notify.Send(x.fetch)
+			notify.Send(x.expire)
 		}
 	}}
 	x.station.Host.Network().Notify(arrivals)
@@ -43,19 +44,34 @@ func (x *Set) Run(ctx context.Context) {
 
 	var loops sync.WaitGroup
 	defer loops.Wait()
-	loops.Go(func() { x.repeatPass(ctx, x.fetch, (*Workspace).fetchPass) })
-	x.repeatPass(ctx, x.tend, (*Workspace).tendPass)
+	loops.Go(func() { x.tickTrash(ctx) })
+	loops.Go(func() { x.repeatPass(ctx, x.expire, (*Workspace).expiryPass) })
+	loops.Go(func() { x.repeatPass(ctx, x.fetch, unlessKeeper((*Workspace).fetchPass)) })
+	x.repeatPass(ctx, x.tend, unlessKeeper((*Workspace).tendPass))
 }
 
-// repeatPass runs a pass over the workspaces in which this device reads, after each token and again after a failure.
-func (x *Set) repeatPass(ctx context.Context, wake <-chan struct{}, pass func(*Workspace, context.Context) error) {
+// A pass does the work of one job that is due in a workspace.
+type pass func(*Workspace, context.Context) error
+
+// unlessKeeper confines a pass to the workspaces in which this device reads.
+func unlessKeeper(p pass) pass {
+	return func(w *Workspace, ctx context.Context) error {
+		if w.me().Keeper {
+			return nil
+		}
+		return p(w, ctx)
+	}
+}
+
+// repeatPass runs a pass over the workspaces of which this device is a member, after each token and again after a failure.
+func (x *Set) repeatPass(ctx context.Context, wake <-chan struct{}, p pass) {
 	for failures := 0; ; {
 		x.findIndexes(ctx)
 		began := time.Now()
 		var failed error
 		for _, w := range x.joined() {
-			if me, ok := w.Team().Members.Find(x.set.Author); ok && !me.Keeper && w.index.stored.CheckRemoved() == nil {
-				failed = errors.Join(failed, pass(w, ctx))
+			if w.me().Role > commit.None && w.index.stored.CheckRemoved() == nil {
+				failed = errors.Join(failed, p(w, ctx))
 			}
 		}
 
@@ -108,6 +124,9 @@ func (w *Workspace) fetchPass(ctx context.Context) error {
 	defer w.space.fetching.Unlock()
 	return w.workOff(ctx, &w.space.toFetch, FetchesMax, func(l *workspace.Listing, id commit.ID) error {
 		if !l.Has(id) && !w.space.doc(id).IsArriving() {
+			return nil
+		}
+		if w.isGone(ctx, l, id) {
 			return nil
 		}
 		return w.fetch(ctx, id)

@@ -57,12 +57,15 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 			if need == NeedKey && isReader && !l.Has(d.id) { // no owner will hear of it
 				need = NeedCopy
 			}
+			if need == NeedFetch && !w.isInUse(l, d.id) { // the others may have dropped it
+				continue
+			}
 			if need != "" {
 				list = append(list, PendingDoc{entryOf(l, d.id), need})
 			}
 		}
 		for _, id := range l.IDs() {
-			if w.space.doc(id) == nil && !w.space.isForeign(id) {
+			if w.space.doc(id) == nil && w.isInUse(l, id) {
 				list = append(list, PendingDoc{entryOf(l, id), NeedFetch})
 			}
 		}

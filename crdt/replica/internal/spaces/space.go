@@ -3,7 +3,7 @@
 //
 // Read space.go first, and then doc.go, which ties a document's edits and sync to its workspace. workspace.go has the list,
 // fetch.go gets the listed documents, settle.go amends them, and run.go does both in the background. catchup.go and
-// work.go secure the work of a member who leaves.
+// work.go secure the work of a member who leaves. trash.go deletes and restores documents, and expiry.go drops them.
 //
 // Invariant: a change of members is in force for all documents before any peer hears of it.
 package spaces
@@ -40,6 +40,7 @@ const (
 
 // Library is the list of a device's documents.
 type Library interface {
+	Errands
 	// Lookup returns a document of either version, or nil.
 	Lookup(commit.ID) *stored.Doc
 	// List returns the private documents.
@@ -48,18 +49,26 @@ type Library interface {
 	Create(ctx context.Context, id commit.ID, h store.History) (*Doc, error)
 	// Obtain adds an arriving one if need be, and calls fill. It removes a new one that stays empty, or turns out forged.
 	Obtain(ctx context.Context, id commit.ID, fill func(d *Doc, isNew bool) error) error
-	// Forget deletes a document from the device.
-	Forget(context.Context, *Doc) error
+	// Forget deletes documents from the device, unless they are gone already.
+	Forget(context.Context, ...*Doc) error
+}
+
+// Errands is the work of higher layers that the passes of Run call for.
+type Errands interface {
+	// OfferAgain offers a document to one of its keepers in the background.
+	OfferAgain(doc commit.ID, keeper commit.Author)
 }
 
 // Set groups a replica's documents by their workspaces.
 type Set struct {
-	set         *stored.Set
-	station     *station.Station
-	mesh        *meshsync.Mesh
-	docs        Library
-	catchUps    catchup.Progress
-	tend, fetch chan struct{} // tokens that wake the two loops of Run
+	set      *stored.Set
+	station  *station.Station
+	mesh     *meshsync.Mesh
+	docs     Library
+	catchUps catchup.Progress
+	term     workspace.Term
+
+	tend, fetch, expire chan struct{} // tokens that wake the loops of Run
 
 	mu    sync.Mutex // guards byKey; only a space's mu is taken under it
 	byKey map[workspace.Key]*space
@@ -72,11 +81,12 @@ type space struct {
 	handle   atomic.Pointer[Workspace]      // nil while the index is not here
 	team     atomic.Pointer[workspace.Team] // as the index on disk has it; set before handle, and never cleared
 	searched atomic.Bool                    // see Workspace.loadUnlisted
-	naming   lock.Mutex                     // held while a document is entered in the index
+	naming   lock.Mutex                     // held while a document is entered in the index, deleted, restored or dropped
 	past     workspace.PastNames            // guarded by naming
 	fetching lock.Mutex                     // held while Run fetches documents, and while they are forgotten
 
 	toFetch, toList, toTend backlog // of the passes of Run
+	toRecount               backlog // the documents whose entries in the trash were touched
 
 	mu       sync.Mutex // guards the following; no other lock is taken under it
 	docs     map[commit.ID]*Doc
@@ -96,18 +106,18 @@ func (x *Set) LoadIndexes(ctx context.Context) error {
 	return err
 }
 
-// NewSet returns a set without workspaces.
-func NewSet(set *stored.Set, at *station.Station, mesh *meshsync.Mesh, docs Library) *Set {
+// NewSet returns a set without workspaces, in which a deleted document stays for trashTime.
+func NewSet(set *stored.Set, at *station.Station, mesh *meshsync.Mesh, docs Library, trashTime time.Duration) *Set {
 	return &Set{
-		set: set, station: at, mesh: mesh, docs: docs,
-		tend: make(chan struct{}, 1), fetch: make(chan struct{}, 1), byKey: make(map[workspace.Key]*space),
+		set: set, station: at, mesh: mesh, docs: docs, term: workspace.Term(trashTime), byKey: make(map[workspace.Key]*space),
+		tend: make(chan struct{}, 1), fetch: make(chan struct{}, 1), expire: make(chan struct{}, 1),
 	}
 }
 
 // Progress sums up the running catch-ups.
 func (x *Set) Progress() catchup.Counts { return x.catchUps.Counts() }
 
-// Wake makes both passes of Run due.
+// Wake makes the passes of Run due that fetch and amend documents.
 func (x *Set) Wake() {
 	notify.Send(x.tend)
 	notify.Send(x.fetch)

@@ -110,6 +110,7 @@ func (w *Workspace) pendingWork(ctx context.Context, l *workspace.Listing) (list
 		case w.Team().LetsWrite(u.Device, u.Amendments):
 		case u.Doc == w.index.id:
 			list = append(list, PendingDoc{Entry{u.Doc, w.index.stored.Name()}, NeedWork})
+		case w.isGone(ctx, l, u.Doc):
 		case l.Has(u.Doc) || w.space.doc(u.Doc) != nil:
 			list = append(list, PendingDoc{entryOf(l, u.Doc), NeedWork})
 		}

@@ -86,7 +86,7 @@ func (a Entry) Compare(b Entry) int {
 func (w *Workspace) Docs(ctx context.Context) (list []Entry, err error) {
 	err = w.Call(ctx, "list", func(_ context.Context, l *workspace.Listing) error {
 		for _, id := range l.IDs() {
-			if !w.space.isForeign(id) {
+			if w.isInUse(l, id) {
 				list = append(list, entryOf(l, id))
 			}
 		}
@@ -184,11 +184,11 @@ func (w *Workspace) EditIndex(ctx context.Context, f func(*crdt.Tx)) error {
 	return err
 }
 
-// resolve returns the document with a name or ID, or ErrUnknown.
+// resolve returns the document with a name or ID, or ErrUnknown. Only its ID finds a deleted one.
 func (w *Workspace) resolve(l *workspace.Listing, nameOrID string) (commit.ID, error) {
 	var ids []commit.ID
 	if id, notID := stored.ParseID(nameOrID); notID != nil {
-		ids = l.Named(nameOrID)
+		ids = slices.DeleteFunc(l.Named(nameOrID), func(id commit.ID) bool { return !w.isInUse(l, id) })
 	} else if l.Has(id) || w.space.doc(id) != nil {
 		ids = append(ids, id)
 	}
@@ -202,7 +202,7 @@ func (w *Workspace) resolve(l *workspace.Listing, nameOrID string) (commit.ID, e
 // Open returns a document by its name or ID, and fetches it if need be.
 func (w *Workspace) Open(ctx context.Context, nameOrID string) (d *stored.Doc, err error) {
 	err = w.Call(ctx, fmt.Sprintf("open %q in", nameOrID), func(ctx context.Context, l *workspace.Listing) error {
-		id, err := w.resolve(l, nameOrID)
+		id, err := w.resolveExisting(ctx, l, nameOrID)
 		if err != nil { // a link to a document may arrive before its entry
 			id, err = w.resolveAfterSync(ctx, nameOrID)
 		}
@@ -214,14 +214,14 @@ func (w *Workspace) Open(ctx context.Context, nameOrID string) (d *stored.Doc, e
 	return d, err
 }
 
-// resolveAfterSync is resolve with the list of the members that can be reached.
+// resolveAfterSync is resolveExisting with the list of the members that can be reached.
 func (w *Workspace) resolveAfterSync(ctx context.Context, nameOrID string) (commit.ID, error) {
 	synced := w.index.members.SyncBriefly(ctx)
 	l, err := w.listing(ctx)
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return commit.ID{}, err
 	}
-	id, err := w.resolve(l, nameOrID)
+	id, err := w.resolveExisting(ctx, l, nameOrID)
 	if err == nil || synced {
 		return id, err
 	}
@@ -287,7 +287,7 @@ func (w *Workspace) Forget(ctx context.Context) error {
 		defer w.space.fetching.Unlock()
 
 		// The index goes last, so that an interrupted call can be repeated.
-		if err := Each(ctx, w.Present(ctx, l), TendsMax, func(d *Doc) error { return w.index.spaces.docs.Forget(ctx, d) }); err != nil {
+		if err := cmp.Or(w.index.spaces.docs.Forget(ctx, w.Present(ctx, l)...), ctx.Err()); err != nil {
 			return err
 		}
 		return w.index.spaces.docs.Forget(ctx, w.index)
@@ -337,6 +337,12 @@ func (w *Workspace) Index() *Doc { return w.index }
 // Team returns the members, as the index on disk has them.
 func (w *Workspace) Team() *workspace.Team { return w.space.team.Load() }
 
+// me returns this device's entry among those members.
+func (w *Workspace) me() crdt.Device {
+	m, _ := w.Team().Members.Find(w.index.set.Author)
+	return m
+}
+
 // Entered returns the documents that have been loaded since the start. See also Present.
 func (w *Workspace) Entered() []*Doc { return w.space.all() }
 
@@ -365,16 +371,21 @@ func NamesOf(docs []Entry) string {
 	return strings.Join(names, ", ")
 }
 
-// ForEach calls f for the documents that are here, several at once. The error names those for which it has failed.
+// ForEach is ForSome for the documents that are here, but for the deleted ones that keepers have been told to drop.
 func (w *Workspace) ForEach(ctx context.Context, f func(*Doc) error) error {
 	l, err := w.listing(ctx)
 	if err != nil {
 		return err
 	}
+	isDiscarded := func(d *Doc) bool { return !w.isInUse(l, d.id) && w.Team().Fate(d.id).EndsKeeping() }
+	return ForSome(ctx, l, slices.DeleteFunc(w.Present(ctx, l), isDiscarded), f)
+}
 
+// ForSome calls f for some documents, several at once. The error names those for which it has failed.
+func ForSome(ctx context.Context, l *workspace.Listing, docs []*Doc, f func(*Doc) error) error {
 	var mu sync.Mutex
 	var failed []Entry
-	err = Each(ctx, w.Present(ctx, l), FetchesMax, func(d *Doc) error {
+	err := Each(ctx, docs, FetchesMax, func(d *Doc) error {
 		err := f(d)
 		if err != nil {
 			mu.Lock()

@@ -236,6 +236,7 @@ func (w *world) heal(force bool) {
 type oracle struct {
 	edits       []edit
 	revocations []revocation
+	notices     []signedNotice
 	versions    []authority.Set // of the index, that any device has had
 }
 
@@ -329,8 +330,8 @@ func (w *world) checkAgreement(doc commit.ID) {
 	}
 }
 
-// run plays a history, and returns the result of checkSecrets.
-func run(t *testing.T, c cast, seed uint64, m mistake) (secrets int, err error) {
+// run plays a history, and returns the result of checkSecrets. The further steps follow each of the usual ones.
+func run(t *testing.T, c cast, seed uint64, m mistake, further ...func(*world)) (secrets int, err error) {
 	cryptotest.SetGlobalRandom(t, seed)
 	w := &world{
 		cast: c, rand: rand.New(rand.NewPCG(seed, 0)), mistake: m,
@@ -349,6 +350,9 @@ func run(t *testing.T, c cast, seed uint64, m mistake) (secrets int, err error) 
 	w.begin()
 	for range steps {
 		w.step()
+		for _, step := range further {
+			step(w)
+		}
 	}
 	w.heal(false)
 
@@ -361,6 +365,7 @@ func run(t *testing.T, c cast, seed uint64, m mistake) (secrets int, err error) 
 	if removerLeft {
 		w.heal(true)
 	}
+	w.checkTrash()
 	for _, doc := range w.docs {
 		w.checkAgreement(doc)
 	}
@@ -377,7 +382,12 @@ func run(t *testing.T, c cast, seed uint64, m mistake) (secrets int, err error) 
 func TestHistories(t *testing.T) {
 	c, secrets := newCast(), 0
 	for i := range *histories {
-		n, err := run(t, c, *firstSeed+i, none)
+		seed := *firstSeed + i
+		var further []func(*world)
+		if seed%2 == 1 { // notices make devices wait for each other, so the other histories get further in as many steps
+			further = append(further, (*world).useTrash)
+		}
+		n, err := run(t, c, seed, none, further...)
 		if err != nil {
 			t.Fatal(err)
 		}

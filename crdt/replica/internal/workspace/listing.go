@@ -17,17 +17,21 @@ import (
 // An index's content has these keys. Every writer can set them, so no role depends on them, and a value of another type
 // counts as absent.
 //
-//	docs/ID/name      the document's name, if it has one
-//	kept/ID/DEVICE    the device's last commit in the document, as its remover had it
-//	kept/ID/COMMIT    the generation of that commit; release 0.5.0 enters none
+//	docs/ID/name         the document's name, if it has one
+//	kept/ID/DEVICE       the device's last commit in the document, as its remover had it
+//	kept/ID/COMMIT       the generation of that commit; release 0.5.0 enters none
+//	$p2pnode.trash/ID    the document's Deletion
+//
+// Release 0.5.0 lets an app use any other key, so the later ones have a prefix that no app has chosen.
 const (
-	keyDocs = "docs"
-	keyName = "name"
-	keyKept = "kept"
+	keyDocs  = "docs"
+	keyName  = "name"
+	keyKept  = "kept"
+	keyTrash = "$p2pnode.trash"
 )
 
 // Keys returns the keys of an index that only this package may edit.
-func Keys() []string { return []string{keyDocs, keyKept} }
+func Keys() []string { return []string{keyDocs, keyKept, keyTrash} }
 
 // Listing is the content of an index, which [Listing.Update] keeps up to date. It is safe for concurrent use.
 type Listing struct {
@@ -35,6 +39,7 @@ type Listing struct {
 	names map[commit.ID]string   // of all listed documents
 	named map[string][]commit.ID // by the name in NFC
 	last  map[string]any         // the map under keyKept; replaced, never modified
+	trash map[commit.ID]Deletion
 }
 
 // ListingOf reads the content of an index.
@@ -46,9 +51,10 @@ func ListingOf(index *crdt.Doc) *Listing {
 
 // Touched is the part of an index that some commits may have changed.
 type Touched struct {
-	Docs []commit.ID // entries of the list
-	Kept bool
-	All  bool
+	Docs  []commit.ID // entries of the list
+	Trash []commit.ID // entries of the trash
+	Kept  bool
+	All   bool
 }
 
 // Add adds what a commit of the index touches.
@@ -63,15 +69,23 @@ func (t *Touched) Add(index *crdt.Doc, b block.Block) {
 		case len(path) == 0:
 		case path[0] == keyKept:
 			t.Kept = true
-		case path[0] != keyDocs:
+		case path[0] != keyDocs && path[0] != keyTrash:
 		case len(path) == 1:
 			t.All = t.All || op.Code != commit.OpMake
+		case path[0] == keyDocs:
+			t.Docs = appendID(t.Docs, path[1])
 		default:
-			if id, ok := parseID(path[1]); ok {
-				t.Docs = append(t.Docs, id)
-			}
+			t.Trash = appendID(t.Trash, path[1])
 		}
 	}
+}
+
+// appendID appends the ID that a key spells, if it is one.
+func appendID(ids []commit.ID, key string) []commit.ID {
+	if id, ok := parseID(key); ok {
+		return append(ids, id)
+	}
+	return ids
 }
 
 func opsOf(index *crdt.Doc, b block.Block) (*commit.Ops, error) {
@@ -101,9 +115,14 @@ func (l *Listing) Update(index *crdt.Doc, t Touched) {
 	}
 	if t.All {
 		l.enterAll(index)
+		l.enterAllDeletions(index)
 		return
 	}
 
+	for _, id := range t.Trash {
+		entry, _ := index.Get(keyTrash, id.String())
+		l.enterDeletion(id, entry)
+	}
 	for _, id := range t.Docs {
 		l.remove(id)
 		if entry, ok := index.Get(keyDocs, id.String()); ok {

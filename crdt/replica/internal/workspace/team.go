@@ -23,6 +23,7 @@ type Team struct {
 	numbers    map[ref]int // of the amendments
 	version    string      // the refs of this team's stamps, encoded
 	removals   []removal
+	notices    notices
 }
 
 // removal is a revocation in the index, with a device that it has left without the right to read.
@@ -55,6 +56,7 @@ func TeamOf(index *crdt.Doc) *Team {
 		}
 	}
 	t.version = versionOf(r, t.view)
+	t.notices = noticesOf(r, t.view)
 	return t
 }
 

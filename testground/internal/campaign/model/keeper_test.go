@@ -70,6 +70,7 @@ func (d *device) start() {
 	d.nic = w.fabric.NIC(d.addr, fabric.Line{})
 	o := w.networked(d.addr, d.nic.Transport())
 	o.Repo, o.KeepFor, o.FetchAttachments = d.options.Repo, d.options.KeepFor, d.options.FetchAttachments
+	o.TrashTime = deviceTrashTime
 	if d.options.Bootstrap == nil {
 		o.Bootstrap = w.stranger.listener.Addrs()
 	}

@@ -74,7 +74,7 @@ func operations() []operation {
 
 		{"fetch", 1, []string{stranger}, published, fetch},
 		{"browse", 3, both, withheld, browse},
-	}, inPlaceOperations(), membershipOperations(), workspaceOperations(), keeperOperations(), lossOperations(), nameOperations(), mfsOperations(), rpcOperations(), gatewayOperations(), webOperations(), indexOperations(), liveOperations())
+	}, inPlaceOperations(), membershipOperations(), workspaceOperations(), workspaceLifeOperations(), keeperOperations(), lossOperations(), nameOperations(), mfsOperations(), rpcOperations(), gatewayOperations(), webOperations(), indexOperations(), liveOperations())
 }
 
 func anyFile(*member, *file) bool { return true }

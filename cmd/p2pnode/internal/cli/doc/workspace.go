@@ -16,6 +16,7 @@ func workspaceCommand(a *app) *cobra.Command {
 		"of \"p2pnode doc\" take one of its documents by ID or as WORKSPACE/NAME, and fetch it if need be."
 	cmd.AddCommand(workspaceListCommands(a)...)
 	cmd.AddCommand(workspaceChangeCommands(a)...)
+	cmd.AddCommand(workspaceTrashCommands(a)...)
 	cmd.AddCommand(workspaceMemberCommands(a)...)
 	return cmd
 }

@@ -1,0 +1,44 @@
+package doc
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+	"github.com/p2pnode/p2pnode/control"
+)
+
+func workspaceTrashCommands(a *app) []*cobra.Command {
+	remove := a.docAt(env.Writes(), "delete WORKSPACE NAME", "Move a document into the trash of all members", cobra.ExactArgs(2),
+		func(cmd *cobra.Command, b *env.Backend, args []string) error {
+			return a.ended(b.DeleteInWorkspace(cmd.Context(), args[0], args[1]))
+		})
+	remove.Long = "Move a document into the trash of all members. Its name is free at once, and its ID still opens it.\n" +
+		"Each daemon drops it 30 days after it first saw the deletion; \"p2pnode gc\" then frees its attachments."
+
+	trash := a.docAt(env.Reads(), "trash WORKSPACE", "List the deleted documents: ID, earliest expiry, name", cobra.ExactArgs(1),
+		func(cmd *cobra.Command, b *env.Backend, args []string) error {
+			return env.PrintEach(a.Env, b.WorkspaceTrash(cmd.Context(), args[0]), func(d control.DeletedDoc) error {
+				return a.Item(d, d.ID, d.Expires.Format(time.RFC3339), cmp.Or(d.Name, "-"))
+			})
+		})
+
+	restore := a.docAt(env.Writes(), "restore WORKSPACE NAME", "Bring a document back from the trash and print its ID", cobra.ExactArgs(2),
+		func(cmd *cobra.Command, b *env.Backend, args []string) error {
+			d, err := b.RestoreInWorkspace(cmd.Context(), args[0], args[1])
+			if err != nil {
+				return err
+			}
+			return a.Result(d, func() error { return a.Println(d.ID) })
+		})
+
+	purge := a.docAt(env.Writes(), "purge WORKSPACE NAME...", "Destroy documents in the trash now, for all members and keepers", cobra.MinimumNArgs(2),
+		func(cmd *cobra.Command, b *env.Backend, args []string) error {
+			return a.ended(b.PurgeInWorkspace(cmd.Context(), args[0], args[1:]...))
+		})
+	purge.Long = "Destroy documents that are in the trash. Each member and keeper drops them as soon as it hears of\n" +
+		"this, and nothing restores them. It needs the role manage."
+	return []*cobra.Command{remove, trash, restore, purge}
+}

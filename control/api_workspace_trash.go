@@ -1,0 +1,67 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"net/url"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt/replica"
+)
+
+// DeletedDoc is a document in a workspace's trash.
+type DeletedDoc struct {
+	WorkspaceDoc
+	// Expires is the earliest time at which the node drops it. Days on which the node does not run can postpone that.
+	Expires time.Time `json:"expires"`
+}
+
+// DeleteInWorkspace moves a document into the trash of all members.
+func (c *Client) DeleteInWorkspace(ctx context.Context, workspace, doc string) error {
+	return c.command(ctx, "workspace/delete", url.Values{"workspace": {workspace}, "doc": {doc}})
+}
+
+// WorkspaceTrash yields the deleted documents that the node can restore.
+func (c *Client) WorkspaceTrash(ctx context.Context, workspace string) iter.Seq2[DeletedDoc, error] {
+	return items[DeletedDoc](ctx, c, "workspace/trash", url.Values{"workspace": {workspace}})
+}
+
+// RestoreInWorkspace brings a document back from the trash for all members.
+func (c *Client) RestoreInWorkspace(ctx context.Context, workspace, doc string) (WorkspaceDoc, error) {
+	return post[WorkspaceDoc](ctx, c, "workspace/restore", url.Values{"workspace": {workspace}, "doc": {doc}})
+}
+
+// PurgeInWorkspace destroys documents in the trash for all members and keepers. It needs the role manage.
+func (c *Client) PurgeInWorkspace(ctx context.Context, workspace string, docs ...string) error {
+	_, err := postForm[struct{}](ctx, c, "workspace/purge", url.Values{"workspace": {workspace}, "doc": docs})
+	return err
+}
+
+func workspaceDelete(ctx context.Context, r *request, w *replica.Workspace) (any, error) {
+	return nil, w.Delete(ctx, r.text("doc"))
+}
+
+func workspaceTrash(ctx context.Context, r *request, w *replica.Workspace) (any, error) {
+	list, err := w.Trash(ctx)
+	now := time.Now().UTC().Truncate(time.Second)
+	deletedOf := func(d replica.DeletedDoc) DeletedDoc {
+		return DeletedDoc{workspaceDocOf(d.WorkspaceDoc), now.Add(d.Left.Truncate(time.Second))}
+	}
+	return nil, cmp.Or(sendAll(r.out, convert(list, deletedOf)), err)
+}
+
+func workspaceRestore(ctx context.Context, r *request, w *replica.Workspace) (any, error) {
+	d, err := w.Restore(ctx, r.text("doc"))
+	return workspaceDocOf(d), err
+}
+
+func workspacePurge(ctx context.Context, r *request, w *replica.Workspace) (any, error) {
+	docs := r.query["doc"]
+	if len(docs) == 0 {
+		r.fail("doc", errors.New("name a document in the trash"))
+		return nil, r.err
+	}
+	return struct{}{}, w.Purge(ctx, docs...)
+}

@@ -1,0 +1,44 @@
+package app
+
+import (
+	"context"
+	"time"
+)
+
+// Delete moves a document into the trash of all members. It needs the role Write, and works offline. The document leaves
+// [Workspace.Docs], and its name is free. [LoadIn] still opens it by its ID, and edits do not restore it.
+//
+// Each device drops it 30 days after it first saw the deletion. Calls of a Doc that is still open then fail with
+// [ErrUnknown].
+func (w *Workspace) Delete(ctx context.Context, nameOrID string) error {
+	return w.space.Delete(ctx, nameOrID)
+}
+
+// DeletedDoc is a document in the trash.
+type DeletedDoc struct {
+	WorkspaceDoc
+	Left time.Duration // until this device drops it
+}
+
+// Trash returns the deleted documents that this device can restore, sorted by name and ID. [Workspace.Watch] yields the
+// workspace's own ID when they change.
+func (w *Workspace) Trash(ctx context.Context) (docs []DeletedDoc, err error) {
+	list, err := w.space.Trash(ctx)
+	for _, d := range list {
+		docs = append(docs, DeletedDoc{workspaceDocOf(d.WorkspaceDoc), d.Left})
+	}
+	return docs, err
+}
+
+// Restore brings a document back from the trash for all members. It needs the role Write. The error is [ErrUnknown] if
+// the trash has no such document, and [ErrName] if another has taken its name: rename either by its ID.
+func (w *Workspace) Restore(ctx context.Context, nameOrID string) error {
+	_, err := w.space.Restore(ctx, nameOrID)
+	return err
+}
+
+// Purge destroys documents in the trash now, for all members and keepers, and for good. It needs the role Manage. A
+// workspace takes a limited number of purges, so pass many documents at once.
+func (w *Workspace) Purge(ctx context.Context, namesOrIDs ...string) error {
+	return w.space.Purge(ctx, namesOrIDs...)
+}

@@ -1,0 +1,128 @@
+package replica_test
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+)
+
+// storyTrashTime is short enough for deletions to expire in the middle of a history.
+const storyTrashTime = time.Minute
+
+// life is the part of a story in which pages are deleted. It has its own generator, so a seed keeps its other steps.
+type life struct {
+	dice    *rand.Rand
+	deleted map[commit.ID]time.Time // when each page was first deleted
+	purged  map[commit.ID]bool
+	had     map[copyOfPage]bool // since the last look
+}
+
+type copyOfPage struct {
+	who  int
+	page commit.ID
+}
+
+func newLife(seed uint64) life {
+	return life{
+		dice:    rand.New(rand.NewPCG(seed, 1)),
+		deleted: make(map[commit.ID]time.Time), purged: make(map[commit.ID]bool), had: make(map[copyOfPage]bool),
+	}
+}
+
+func (s *story) options() replica.Options {
+	return replica.Options{Locator: new(dialOnly), TrashTime: storyTrashTime}
+}
+
+// live follows each step.
+func (s *story) live() {
+	who, page := s.dice.IntN(4), s.pages[s.dice.IntN(len(s.pages))]
+	switch n := s.dice.IntN(100); {
+	case n < 10:
+		s.deletePage(who, page)
+	case n < 30:
+		s.restorePage(who, page)
+	case n < 35:
+		s.purgePage(who, page)
+	case n < 40 && len(s.deleted) > 0:
+		time.Sleep(storyTrashTime)
+	}
+	s.checkCopies()
+}
+
+func (s *story) deletePage(who int, page commit.ID) {
+	began := time.Now()
+	if !s.done(s.people[who].acme().Delete(s.ctx, page.String())) {
+		return
+	}
+	s.log("%d deletes page%d", who, slices.Index(s.pages, page))
+	if s.deleted[page].IsZero() {
+		s.deleted[page] = began
+	}
+}
+
+func (s *story) restorePage(who int, page commit.ID) {
+	_, err := s.people[who].acme().Restore(s.ctx, page.String())
+	unfetched := errors.Is(err, replica.ErrOffline) || errors.Is(err, replica.ErrUnreachable)
+	if !unfetched && s.done(err) {
+		s.log("%d restores page%d", who, slices.Index(s.pages, page))
+	}
+}
+
+func (s *story) purgePage(who int, page commit.ID) {
+	if s.done(s.people[who].acme().Purge(s.ctx, page.String())) {
+		s.log("%d purges page%d", who, slices.Index(s.pages, page))
+		s.purged[page] = true
+	}
+}
+
+// mayBeLost reports whether the time of a deletion of the page has passed.
+func (s *story) mayBeLost(page commit.ID) bool {
+	since, deleted := s.deleted[page]
+	return s.purged[page] || (deleted && time.Since(since) >= storyTrashTime)
+}
+
+// checkCopies fails if a person has dropped a page too early.
+func (s *story) checkCopies() {
+	for who, p := range s.people {
+		for i, page := range s.pages {
+			d, err := p.Lookup(page)
+			at := copyOfPage{who, page}
+			if err != nil && s.had[at] && !s.mayBeLost(page) {
+				s.t.Errorf("%d has dropped page%d before its time", who, i)
+			}
+			s.had[at] = err == nil && failure(d.Heads(s.ctx)) == nil && d.Workspace() != nil
+		}
+	}
+}
+
+func (s *story) isListed(who int, page commit.ID) bool {
+	docs := must.Get(s.people[who].acme().Docs(s.ctx))
+	return slices.ContainsFunc(docs, func(d replica.WorkspaceDoc) bool { return d.ID == page })
+}
+
+// checkLife lets the remaining deletions expire. All members must then have the owner's list, and no deleted page.
+func (s *story) checkLife() {
+	if len(s.deleted) > 0 {
+		time.Sleep(2 * storyTrashTime)
+	}
+	want := must.Get(s.people[0].acme().Docs(s.ctx))
+	for _, who := range s.members() {
+		p := s.people[who]
+		if got := must.Get(p.acme().Docs(s.ctx)); !slices.Equal(got, want) {
+			s.t.Errorf("%d lists %v, and the owner %v", who, got, want)
+		}
+		if trash := must.Get(p.acme().Trash(s.ctx)); len(trash) > 0 {
+			s.t.Errorf("%d still has %v in the trash", who, trash)
+		}
+		for page := range s.purged {
+			if failure(p.Lookup(page)) == nil || s.isListed(who, page) {
+				s.t.Errorf("%d still has the purged page%d", who, slices.Index(s.pages, page))
+			}
+		}
+	}
+}

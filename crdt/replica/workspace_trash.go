@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
+)
+
+// ErrNoticesFull means that a workspace has had so many purges and expiries that it takes no further purge.
+var ErrNoticesFull = workspace.ErrNoticesFull
+
+// Delete moves a document, given by its name or ID, into the trash of all members. It needs the write role, and no network.
+// The document leaves [Workspace.Docs], and its name is free. It still syncs, and takes edits, which do not restore it.
+//
+// While Run runs, each device drops it [Options.TrashTime] after it first saw the deletion, and managers tell the keepers.
+// Garbage collection then frees its attachments.
+func (w *Workspace) Delete(ctx context.Context, nameOrID string) error {
+	return w.inner.Delete(ctx, nameOrID)
+}
+
+// DeletedDoc is a document in the trash.
+type DeletedDoc struct {
+	WorkspaceDoc
+	// Left is how long it has yet to stay on this device. At 0 it goes after the next sync of the list.
+	Left time.Duration
+}
+
+// Trash returns the deleted documents that this device can restore, sorted by name and ID.
+func (w *Workspace) Trash(ctx context.Context) ([]DeletedDoc, error) {
+	list, err := w.inner.Trash(ctx)
+	return convert(list, func(d spaces.Deleted) DeletedDoc { return DeletedDoc{exportEntry(d.Entry), d.Left} }), err
+}
+
+// Restore brings a document back from the trash for all members, and first fetches it if need be. It needs the write role.
+// The error is [ErrUnknown] if the trash has no such document. It is [ErrName] if several there have that name, or if a
+// document in use has taken it; [Workspace.Rename] takes the ID of either.
+func (w *Workspace) Restore(ctx context.Context, nameOrID string) (WorkspaceDoc, error) {
+	restored, err := w.inner.Restore(ctx, nameOrID)
+	return exportEntry(restored), err
+}
+
+// Purge destroys documents in the trash now, and on each member's and keeper's device as soon as that hears of it. No
+// restore undoes that, not even a concurrent one. It needs the manage role. If one of them is not in the trash, the error is
+// [ErrUnknown], and none is purged.
+//
+// Each call uses up one of the workspace's 2,048 notices for every 23 documents, so purge many at once.
+func (w *Workspace) Purge(ctx context.Context, namesOrIDs ...string) error {
+	return w.inner.Purge(ctx, namesOrIDs)
+}

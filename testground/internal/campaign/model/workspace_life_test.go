@@ -1,0 +1,123 @@
+package model
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// deviceTrashTime stands for 30 days on the devices beside the members.
+const deviceTrashTime = 10 * time.Minute
+
+// workspaceLifeOperations returns the rows of operations for the later life of a workspace.
+func workspaceLifeOperations() []operation {
+	both := []string{owner, holder}
+	return []operation{
+		{"workspace-trash", 1, both, nil, trashPage},
+	}
+}
+
+// firm is a workspace of a founder and a writer, with a keeper. The writer has created its page, which has an attachment.
+type firm struct {
+	*household
+	founder, writer, keeper *device
+	page                    commit.ID
+	key                     string // of the writer's edit
+	blob                    commit.Blob
+	content                 []byte // of the attachment
+}
+
+func (m *member) newFirm() *firm {
+	f := &firm{household: &household{visit: visit{member: m}, first: len(m.devices)}, content: randomBytes(m.next(), 3000)}
+	f.founder, f.writer = f.newDevice(node.Options{Repo: m.newPath("founder")}), f.newDevice(node.Options{Repo: m.newPath("writer")})
+	f.keeper = f.newDevice(node.Options{Repo: m.newPath("keeper"), KeepFor: []peer.ID{f.founder.ID()}})
+
+	w, err := documentsOf(f.founder.Node).CreateWorkspace(m.ctx(), workspaceName, replica.PrivateOptions{Recovery: replica.RecoveryKey{}.Card()})
+	must(err, "create a workspace")
+	m.addKeeper(w.Index(), f.keeper)
+	t, err := w.Index().Share(m.ctx(), commit.Write)
+	must(err, "share the workspace")
+	f.writer.join(t, workspaceName)
+
+	d, err := f.spaceOf(f.writer).Create(m.ctx(), "page")
+	must(err, "add a page")
+	f.page, f.key = d.ID(), f.write(d)
+	f.blob, err = f.writer.Attach(m.ctx(), bytes.NewReader(f.content), "file")
+	must(err, "attach a file")
+	_, err = d.Update(m.ctx(), func(tx *crdt.Tx) error { tx.Set("file", f.blob); return nil })
+	must(err, "edit the page")
+	return f
+}
+
+func (f *firm) spaceOf(d *device) *replica.Workspace {
+	w, err := documentsOf(d.Node).Workspace(f.ctx(), workspaceName)
+	must(err, "open the workspace")
+	return w
+}
+
+func (f *firm) collectAll(devices ...*device) {
+	for _, d := range devices {
+		_, err := d.GC(f.ctx(), node.GCOptions{})
+		must(err, "collect a device's garbage")
+	}
+}
+
+// checkPage has a device read the page and its attachment.
+func (f *firm) checkPage(d *device) *replica.Doc {
+	ctx, cancel := f.within(patience)
+	defer cancel()
+	page, err := f.spaceOf(d).Open(ctx, "page")
+	require(err, keptIsReadable, "open the page")
+	a, err := d.OpenAttachment(ctx, f.blob)
+	require(err, keptIsReadable, "open the page's attachment")
+	defer a.Close()
+	if got, err := io.ReadAll(a); err != nil || !bytes.Equal(got, f.content) || !f.shows(page, f.key) {
+		violate(keptIsReadable, "the page lacks its edit or its attachment: %v", err)
+	}
+	return page
+}
+
+func (f *firm) checkDropped(what string, devices ...*device) {
+	for _, d := range devices {
+		if _, err := documentsOf(d.Node).Lookup(f.page); !errors.Is(err, replica.ErrUnknown) {
+			violate(operationsSucceed, "a device still has the %s page: %v", what, err)
+		}
+	}
+}
+
+// trashPage takes a deleted page through a kill, a backup and garbage collections. It then expires, or is purged.
+func trashPage(m *member, _ *file) {
+	f := m.newFirm()
+	defer f.close()
+	must(f.spaceOf(f.writer).WaitKept(m.ctx()), "wait for the keeper")
+	must(f.spaceOf(f.writer).Delete(m.ctx(), "page"), "delete the page")
+	f.writer.kill()
+	f.writer.start()
+	time.Sleep(deviceTrashTime / 10)
+	f.founder = f.move(f.founder)
+	f.collectAll(f.founder, f.writer, f.keeper)
+
+	if trash, err := f.spaceOf(f.founder).Trash(m.ctx()); err != nil || len(trash) != 1 {
+		violate(backupIsComplete, "the restored trash has %v: %v", trash, err)
+	}
+	_, err := f.spaceOf(f.founder).Restore(m.ctx(), "page")
+	require(err, keptIsReadable, "restore the page")
+	f.checkPage(f.founder)
+
+	must(f.spaceOf(f.founder).Delete(m.ctx(), "page"), "delete the page again")
+	if m.next()%2 == 0 {
+		must(f.spaceOf(f.founder).Purge(m.ctx(), "page"), "purge the page")
+	} else {
+		time.Sleep(deviceTrashTime)
+	}
+	time.Sleep(deviceTrashTime / 10)
+	f.checkDropped("deleted", f.founder, f.writer, f.keeper)
+}
