@@ -215,6 +215,13 @@ func (s *server) memberRoutes() []route {
 		{"GET", "workspace/trash", s.events(s.onWorkspace(workspaceTrash))},
 		{"POST", "workspace/restore", s.events(s.onWorkspace(workspaceRestore))},
 		{"POST", "workspace/purge", s.events(s.onWorkspace(workspacePurge))},
+		// api_workspace_about.go
+		{"GET", "workspace/title", s.events(s.onWorkspace(workspaceTitle))},
+		{"POST", "workspace/title", s.events(s.onWorkspace(workspaceSetTitle))},
+		{"GET", "workspace/former", s.events(s.onWorkspace(workspaceFormer))},
+		{"GET", "workspace/creator", s.events(s.onWorkspace(workspaceCreator))},
+		{"GET", "workspace/delivery", s.events(s.onWorkspace(workspaceDelivery))},
+		{"POST", "workspace/wait", s.events(s.onWorkspace(workspaceWaitDelivered))},
 		// api_device.go
 		{"POST", "device/link", s.events(with(flag("internet"), s.deviceLink))},
 		{"POST", "device/join", s.events(checked(s.deviceJoin))},

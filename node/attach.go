@@ -192,6 +192,19 @@ func (n *Node) ConfirmAttachments(ctx context.Context, doc commit.ID) error {
 	return n.withDoc(ctx, "confirm attachments", doc, n.attachments.Confirm)
 }
 
+// hasUnsent is the node's replica.Options.HasUnsent.
+func (n *Node) hasUnsent(ctx context.Context, d *replica.Doc) bool {
+	isUnsent := func() bool {
+		_, uncopied := n.attachments.Pending(context.WithoutCancel(ctx), d.ID()) // an interrupted read would count as missing
+		return len(uncopied) > 0
+	}
+	if !isUnsent() {
+		return false
+	}
+	_ = n.attachments.Confirm(ctx, d) // an attachment without an answer stays unsent
+	return isUnsent()
+}
+
 // FetchAttachments fetches all attachments that a document's history lists, and returns when they are on disk. One
 // that fails does not stop the others.
 func (n *Node) FetchAttachments(ctx context.Context, doc commit.ID) error {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -40,6 +41,9 @@ type Options struct {
 	Locator Locator
 	// Keep makes the replica a keeper of other members' private documents. Default: it keeps none.
 	Keep KeepOptions
+	// HasUnsent reports whether a document has an attachment that only this device is known to have; a node provides it.
+	// It may ask the connected members until ctx ends, and must answer afterwards too. Default: no document has one.
+	HasUnsent func(context.Context, *Doc) bool
 	// OnFault is called for each fault of the peer that sent or relayed a message, or of an author with two histories.
 	// It must not block. Default: none.
 	OnFault func(peer.ID, FaultKind)

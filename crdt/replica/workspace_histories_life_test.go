@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -50,6 +51,10 @@ func (s *story) live() {
 		s.purgePage(who, page)
 	case n < 40 && len(s.deleted) > 0:
 		time.Sleep(storyTrashTime)
+	case n < 45:
+		s.done(s.people[who].acme().SetTitle(s.ctx, fmt.Sprint("title ", n, who)))
+	case n < 55:
+		s.deliver(who)
 	}
 	s.checkCopies()
 }
@@ -78,6 +83,58 @@ func (s *story) purgePage(who int, page commit.ID) {
 		s.log("%d purges page%d", who, slices.Index(s.pages, page))
 		s.purged[page] = true
 	}
+}
+
+// deliver checks a confirmed delivery: some other person must have the version of each page in use.
+func (s *story) deliver(who int) {
+	w := s.people[who].acme()
+	versions := make(map[commit.ID][]commit.ID)
+	for _, page := range s.pages {
+		d, err := s.people[who].Lookup(page)
+		if err == nil && s.isListed(who, page) && s.hasWritten(who, page) {
+			versions[page], _ = d.Heads(s.ctx) // it may have just been dropped
+		}
+	}
+	if w.WaitDelivered(s.briefly()) != nil {
+		return
+	}
+
+	s.log("%d has delivered", who)
+	for page, heads := range versions {
+		has := func(p *person) bool {
+			d, err := p.Lookup(page)
+			if err != nil || p == s.people[who] {
+				return false
+			}
+			stored, _ := d.Has(s.ctx, heads...)
+			return stored
+		}
+		isCompacted := slices.ContainsFunc(s.horizons, func(h horizon) bool { return h.page == page })
+		if !slices.ContainsFunc(s.people, has) && !isCompacted && s.deleted[page].IsZero() {
+			s.t.Errorf("nobody has the version of page%d that %d has delivered", slices.Index(s.pages, page), who)
+		}
+	}
+}
+
+func (s *story) hasWritten(who int, page commit.ID) bool {
+	return slices.ContainsFunc(s.notes, func(n *note) bool { return n.author == who && n.page == page })
+}
+
+// about describes the title, the former members and the creators, as a person sees them.
+func (s *story) about(who int) string {
+	w := s.people[who].acme()
+	var former []string
+	for _, m := range must.Get(w.FormerMembers(s.ctx)) {
+		former = append(former, m.Person.String())
+	}
+	slices.Sort(former)
+
+	text := fmt.Sprint(must.Get(w.Title(s.ctx)), former)
+	for _, d := range must.Get(w.Docs(s.ctx)) {
+		creation, _ := w.Creator(s.ctx, d.ID.String()) // a lost page has none for anybody
+		text += fmt.Sprint(creation)
+	}
+	return text
 }
 
 // mayBeLost reports whether the time of a deletion of the page has passed.
@@ -115,6 +172,9 @@ func (s *story) checkLife() {
 		p := s.people[who]
 		if got := must.Get(p.acme().Docs(s.ctx)); !slices.Equal(got, want) {
 			s.t.Errorf("%d lists %v, and the owner %v", who, got, want)
+		}
+		if got, want := s.about(who), s.about(0); got != want {
+			s.t.Errorf("%d sees %s, and the owner %s", who, got, want)
 		}
 		if trash := must.Get(p.acme().Trash(s.ctx)); len(trash) > 0 {
 			s.t.Errorf("%d still has %v in the trash", who, trash)

@@ -123,8 +123,7 @@ func (w *Workspace) nextExpiries(ended []commit.ID) []commit.ID {
 
 // isCutOff reports whether the workspace has other members or keepers, and none can be asked now.
 func (w *Workspace) isCutOff() bool {
-	hasOthers := w.index.mesh.Circle().Len() > 0
-	return hasOthers && (!w.index.station.Online() || len(w.suppliers()) == 0)
+	return !w.IsAlone() && (!w.index.station.Online() || len(w.suppliers()) == 0)
 }
 
 // checkReadable fails while commits of the index wait for a key.

@@ -343,6 +343,12 @@ func (w *Workspace) me() crdt.Device {
 	return m
 }
 
+// IsAlone reports whether the workspace has no other device, be it a member or a keeper.
+func (w *Workspace) IsAlone() bool {
+	isOther := func(m crdt.Device) bool { return m.Card.Device != w.index.set.Author && m.Role != commit.Recovery }
+	return !slices.ContainsFunc(w.Team().Members, isOther)
+}
+
 // Entered returns the documents that have been loaded since the start. See also Present.
 func (w *Workspace) Entered() []*Doc { return w.space.all() }
 

@@ -78,6 +78,19 @@ func (t *Team) Role(device commit.Author) commit.Role {
 // Person returns the person of a present or former member's device, or zero if its claim is in doubt.
 func (t *Team) Person(device commit.Author) commit.Person { return t.view.Person(device) }
 
+// Former returns the devices of the persons who have lost their role and have none now, in the order of their removal.
+func (t *Team) Former() (cards []commit.Card) {
+	seen := make(map[commit.Card]bool)
+	for _, x := range t.removals {
+		stays := len(t.Members.Of(x.card.Person).Filter(roster.IsPersonal)) > 0
+		if !stays && !seen[x.card] {
+			cards = append(cards, x.card)
+		}
+		seen[x.card] = true
+	}
+	return cards
+}
+
 // VoidRemovals returns the members that a device has removed or demoted in vain: they have a higher role than that
 // revocation and all later grants give them.
 func (t *Team) VoidRemovals(by commit.Author) roster.List {

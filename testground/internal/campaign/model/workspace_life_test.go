@@ -17,6 +17,8 @@ import (
 // deviceTrashTime stands for 30 days on the devices beside the members.
 const deviceTrashTime = 10 * time.Minute
 
+const firmTitle = "The firm"
+
 // workspaceLifeOperations returns the rows of operations for the later life of a workspace.
 func workspaceLifeOperations() []operation {
 	both := []string{owner, holder}
@@ -85,6 +87,17 @@ func (f *firm) checkPage(d *device) *replica.Doc {
 	return page
 }
 
+// checkAbout has a device read the title and the page's creator.
+func (f *firm) checkAbout(d *device) {
+	title, err := f.spaceOf(d).Title(f.ctx())
+	must(err, "read the title")
+	creation, err := f.spaceOf(d).Creator(f.ctx(), "page")
+	must(err, "find the page's creator")
+	if title != firmTitle || creation.Device != documentsOf(f.writer.Node).Author() {
+		violate(keptIsReadable, "the title is %q, and the creation %v", title, creation)
+	}
+}
+
 func (f *firm) checkDropped(what string, devices ...*device) {
 	for _, d := range devices {
 		if _, err := documentsOf(d.Node).Lookup(f.page); !errors.Is(err, replica.ErrUnknown) {
@@ -97,7 +110,12 @@ func (f *firm) checkDropped(what string, devices ...*device) {
 func trashPage(m *member, _ *file) {
 	f := m.newFirm()
 	defer f.close()
+	must(f.spaceOf(f.writer).SetTitle(m.ctx(), firmTitle), "set the title")
+	must(f.spaceOf(f.writer).WaitDelivered(m.ctx()), "deliver the workspace")
 	must(f.spaceOf(f.writer).WaitKept(m.ctx()), "wait for the keeper")
+	if d, err := f.spaceOf(f.writer).Delivery(m.ctx()); err != nil || len(d.Undelivered)+len(d.Unsent) > 0 {
+		violate(operationsSucceed, "a kept workspace has the delivery %v: %v", d, err)
+	}
 	must(f.spaceOf(f.writer).Delete(m.ctx(), "page"), "delete the page")
 	f.writer.kill()
 	f.writer.start()
@@ -111,6 +129,7 @@ func trashPage(m *member, _ *file) {
 	_, err := f.spaceOf(f.founder).Restore(m.ctx(), "page")
 	require(err, keptIsReadable, "restore the page")
 	f.checkPage(f.founder)
+	f.checkAbout(f.founder)
 
 	must(f.spaceOf(f.founder).Delete(m.ctx(), "page"), "delete the page again")
 	if m.next()%2 == 0 {
