@@ -56,14 +56,14 @@ func (r *Replica) findLocal(ctx context.Context, nameOrID string) (*Doc, error) 
 	return d, err
 }
 
-// forget deletes documents. One that fails stops no other.
+// forget deletes documents. They disappear in their order, up to the first that fails, and are then purged together.
 func (r *Replica) forget(ctx context.Context, docs ...*Doc) error {
 	var ids []commit.ID
 	var failed error
 	for _, d := range docs {
-		if err := d.markForgotten(ctx); err != nil {
-			failed = cmp.Or(failed, err)
-			continue
+		failed = d.markForgotten(ctx)
+		if failed != nil {
+			break
 		}
 		ids = append(ids, d.id)
 	}

@@ -287,10 +287,11 @@ func (w *Workspace) Forget(ctx context.Context) error {
 		defer w.space.fetching.Unlock()
 
 		// The index goes last, so that an interrupted call can be repeated.
-		if err := cmp.Or(w.index.spaces.docs.Forget(ctx, w.Present(ctx, l)...), ctx.Err()); err != nil {
+		docs := append(w.Present(ctx, l), w.index)
+		if err := ctx.Err(); err != nil { // some may not have been found
 			return err
 		}
-		return w.index.spaces.docs.Forget(ctx, w.index)
+		return w.index.spaces.docs.Forget(ctx, docs...)
 	})
 }
 
