@@ -109,6 +109,7 @@ func specificClasses() []class {
 		{CodeUsage, "that is the list of a workspace; to edit one of its documents, name it as WORKSPACE/NAME; to change the list: p2pnode workspace add, rename, delete or unlist", false, is(crdt.ErrReserved)},
 		{CodeUsage, "to delete it with all its documents: p2pnode workspace forget WORKSPACE", false, is(replica.ErrHasDocs)},
 		{CodeUsage, "", false, is(replica.ErrNoticesFull)},
+		{CodeGeneral, "repeat the command once a keeper or member has fetched them (there: p2pnode doc attachments WORKSPACE/NAME --fetch); to give them up, add --force", true, as[*replica.UnsentError]},
 		// Keepers
 		{CodeFull, "the edits are safe on this node; repeat the command when the keeper has room", true, is(replica.ErrQuota)},
 		{CodeAuth, "to print this device's peer ID: p2pnode id", false, is(replica.ErrNotServed)},

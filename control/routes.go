@@ -222,6 +222,9 @@ func (s *server) memberRoutes() []route {
 		{"GET", "workspace/creator", s.events(s.onWorkspace(workspaceCreator))},
 		{"GET", "workspace/delivery", s.events(s.onWorkspace(workspaceDelivery))},
 		{"POST", "workspace/wait", s.events(s.onWorkspace(workspaceWaitDelivered))},
+		// api_workspace_leave.go
+		{"POST", "workspace/leave", s.events(s.onWorkspace(workspaceLeave))},
+		{"POST", "workspace/take-over", s.events(s.onWorkspace(workspaceTakeOver))},
 		// api_device.go
 		{"POST", "device/link", s.events(with(flag("internet"), s.deviceLink))},
 		{"POST", "device/join", s.events(checked(s.deviceJoin))},

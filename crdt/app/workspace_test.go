@@ -3,6 +3,7 @@ package app_test
 import (
 	"context"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 
@@ -57,5 +58,37 @@ func TestWorkspaceStatusNamesAnUnsentAttachment(t *testing.T) {
 	x.bobApp.SetOnline(false)
 	if s := must(x.bob.Status(x.ctx)); s.Delivered || len(s.Unsent) > 0 {
 		t.Errorf("offline, and with the document in the trash, the status is %+v", s)
+	}
+}
+
+func TestWorkspaceIsLeftOnceItsAttachmentsAreFetched(t *testing.T) {
+	x := newTeam(t, app.Write)
+	plan := must(app.CreateIn[Card](x.ctx, x.bob, "plan"))
+	blob := must(plan.Attach(x.ctx, strings.NewReader("content"), "file"))
+	update(x.ctx, plan, func(c *Card) { c.File = blob })
+	_, err := x.bob.Leave(x.ctx, app.LeaveOptions{})
+	if _, ok := errors.AsType[*app.UnsentError](err); !ok {
+		t.Fatalf("leave with the only copy of an attachment: %v", err)
+	}
+
+	file := must(must(app.LoadIn[Card](x.ctx, x.ann, "plan")).OpenAttachment(x.ctx, blob))
+	must(io.ReadAll(file))
+	check(file.Close())
+	if left := must(x.bob.Leave(x.ctx, app.LeaveOptions{})); !left.Asked || len(left.Owned) != 1 {
+		t.Errorf("Bob has left with %+v", left)
+	}
+}
+
+func TestWorkspaceIsTakenOver(t *testing.T) {
+	x := newTeam(t, app.Write)
+	check(x.ann.SetName(x.ctx, x.annApp.Device(), "Ann"))
+	must(app.CreateIn[Card](x.ctx, x.ann, "plan"))
+	if removal := must(x.bob.TakeOver(x.ctx, x.annApp.Device(), x.ann.RecoveryKey())); len(removal.Pending) > 0 {
+		t.Errorf("the takeover leaves %v", removal.Pending)
+	}
+
+	former, creator := must(x.bob.FormerMembers(x.ctx)), must(x.bob.Creator(x.ctx, "plan"))
+	if len(former) != 1 || former[0].Name != "Ann" || former[0].ID != creator.Member {
+		t.Errorf("the former members are %v, and the creator is %v", former, creator)
 	}
 }

@@ -85,6 +85,69 @@ func (s *story) purgePage(who int, page commit.ID) {
 	}
 }
 
+// end follows the last check. A writer leaves with an edit that nobody has yet, or a member takes the workspace over.
+func (s *story) end() {
+	writers := slices.DeleteFunc(s.members(), func(who int) bool { return s.role(0, who) != commit.Write })
+	switch n := s.dice.IntN(3); {
+	case n == 0 && len(writers) > 0:
+		s.leave(writers[s.dice.IntN(len(writers))])
+	case n == 1:
+		members := s.members()
+		s.takeOver(members[1+s.dice.IntN(len(members)-1)])
+	}
+}
+
+// writeLast makes an edit offline in each page in use, and returns the notes.
+func (s *story) writeLast(who int) (notes []*note) {
+	s.setOnline(who, false)
+	defer s.setOnline(who, true)
+	for _, page := range s.pages {
+		n := &note{page: page, key: "last", author: who}
+		if s.isListed(who, page) && s.put(who, page, n.key, true) {
+			notes = append(notes, n)
+		}
+	}
+	return notes
+}
+
+// checkDeparture checks that a person is removed in the eyes of another, who shows that person's last edits.
+func (s *story) checkDeparture(who, witness int, notes []*note) {
+	time.Sleep(2 * time.Minute)
+	if role := s.role(witness, who); role != commit.None {
+		s.t.Errorf("%d still has the role %s", who, role)
+	}
+	for _, n := range notes {
+		if !s.shows(witness, n) {
+			s.t.Errorf("the last edit of %d in page%d is lost", who, slices.Index(s.pages, n.page))
+		}
+	}
+}
+
+func (s *story) leave(who int) {
+	absent := s.dice.IntN(2)
+	s.setOnline(absent, false)
+	notes := s.writeLast(who)
+	s.log("%d leaves", who)
+	must.Get(s.people[who].acme().Leave(s.ctx, replica.LeaveOptions{}))
+
+	// The manager who has heard of it may go, and leave the removal to the other.
+	s.setOnline(1-absent, s.dice.IntN(2) == 0)
+	s.setOnline(absent, true)
+	time.Sleep(10 * time.Second)
+	s.setOnline(1-absent, true)
+	s.checkDeparture(who, 0, notes)
+}
+
+func (s *story) takeOver(heir int) {
+	notes := s.writeLast(0)
+	s.log("%d takes over", heir)
+	_, pending, err := s.people[heir].acme().TakeOver(s.ctx, s.people[0].Author(), s.key)
+	if err != nil || len(pending) > 0 {
+		s.t.Errorf("the takeover leaves %v: %v", pending, err)
+	}
+	s.checkDeparture(0, 1, notes)
+}
+
 // deliver checks a confirmed delivery: some other person must have the version of each page in use.
 func (s *story) deliver(who int) {
 	w := s.people[who].acme()

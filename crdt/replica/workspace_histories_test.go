@@ -90,6 +90,7 @@ func TestWorkspaceHistories(t *testing.T) {
 				s.heal()
 				promised += s.check()
 				s.checkLife()
+				s.end()
 			})
 		})
 	}

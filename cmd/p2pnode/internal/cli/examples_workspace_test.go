@@ -35,6 +35,13 @@ func workspaceExampleSetup(command string) []string {
 		return append(acme, `p2pnode doc forget "$(p2pnode workspace add acme draft)"`)
 	case "role", "revoke":
 		return append(acme, `p2pnode workspace invite acme CARD`, `PERSON=echo AUTHOR_KEY`)
+	case "leave":
+		return []string{`p2pnode workspace forget acme || true`, `p2pnode --repo "$REMOTE" workspace create left`,
+			`p2pnode workspace join "$(p2pnode --repo "$REMOTE" workspace share left --role write)" --name acme`}
+	case "take-over":
+		return []string{noDaemon, `p2pnode --repo ../founder workspace create acme 2> recovery.txt`,
+			`p2pnode --repo ../founder workspace invite acme "$(p2pnode card)"`, `PERSON=p2pnode --repo ../founder card`,
+			`p2pnode --repo ../founder doc export acme acme.car`, `p2pnode doc import acme.car acme`}
 	case "recover":
 		return []string{noDaemon, `p2pnode --repo ../lost workspace create acme 2> recovery.txt`,
 			`p2pnode --repo ../lost doc export acme acme.car`, `p2pnode doc import acme.car acme`}

@@ -244,6 +244,7 @@ func (d *Doc) noteTeam(team *workspace.Team, key workspace.Key) {
 	}
 	d.spaces.revisitAll(sp)
 	notify.Send(d.spaces.expire)
+	notify.Send(d.spaces.dismiss)
 	sp.announce(d.id)
 
 	if d.space.Swap(sp) == nil {

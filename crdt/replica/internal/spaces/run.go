@@ -30,8 +30,8 @@ const (
 // errDeferred ends a pass that is left to another device for now.
 var errDeferred = errors.New("the author of the last change of members may still be at work")
 
-// Run amends, fetches and drops the documents of all workspaces until ctx ends. Each job has its own loop, so that no
-// download delays a removal.
+// Run amends, fetches and drops the documents of all workspaces, and removes the members who ask for it, until ctx ends.
+// Each job has its own loop, so that no download delays a removal.
 func (x *Set) Run(ctx context.Context) {
 	arrivals := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
 		if device, err := roster.Device(c.RemotePeer()); err == nil && x.mesh.Knows(device) {
@@ -46,6 +46,7 @@ func (x *Set) Run(ctx context.Context) {
 	defer loops.Wait()
 	loops.Go(func() { x.tickTrash(ctx) })
 	loops.Go(func() { x.repeatPass(ctx, x.expire, (*Workspace).expiryPass) })
+	loops.Go(func() { x.repeatPass(ctx, x.dismiss, (*Workspace).leavePass) })
 	loops.Go(func() { x.repeatPass(ctx, x.fetch, unlessKeeper((*Workspace).fetchPass)) })
 	x.repeatPass(ctx, x.tend, unlessKeeper((*Workspace).tendPass))
 }

@@ -159,12 +159,22 @@ func (w *Workspace) PendingWith(ctx context.Context, docs []Entry, need Need) ([
 
 // CheckKey refuses a recovery key that this device cannot use. Nil passes.
 func (w *Workspace) CheckKey(key ed25519.PrivateKey) error {
-	switch team := w.Team(); {
-	case key == nil:
-	case commit.AuthorOf(key) != team.Recovery.Device:
-		return fmt.Errorf("%w: it belongs to another workspace", recovery.ErrRecoveryKey)
-	case team.Role(w.index.set.Author) < commit.Owner:
+	if key == nil {
+		return nil
+	}
+	if err := w.checkOwnKey(key); err != nil {
+		return err
+	}
+	if w.me().Role < commit.Owner {
 		return fmt.Errorf("only an owner's device uses the recovery key; to replace a lost one, recover the workspace: %w", crdt.ErrRole)
+	}
+	return nil
+}
+
+// checkOwnKey refuses the recovery key of another workspace.
+func (w *Workspace) checkOwnKey(key ed25519.PrivateKey) error {
+	if commit.AuthorOf(key) != w.Team().Recovery.Device {
+		return fmt.Errorf("%w: it belongs to another workspace", recovery.ErrRecoveryKey)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@
 // Read space.go first, and then doc.go, which ties a document's edits and sync to its workspace. workspace.go has the list,
 // fetch.go gets the listed documents, settle.go amends them, and run.go does both in the background. catchup.go and
 // work.go secure the work of a member who leaves. trash.go deletes and restores documents, and expiry.go drops them.
+// leave.go has both sides of a member's own departure.
 //
 // Invariant: a change of members is in force for all documents before any peer hears of it.
 package spaces
@@ -49,7 +50,7 @@ type Library interface {
 	Create(ctx context.Context, id commit.ID, h store.History) (*Doc, error)
 	// Obtain adds an arriving one if need be, and calls fill. It removes a new one that stays empty, or turns out forged.
 	Obtain(ctx context.Context, id commit.ID, fill func(d *Doc, isNew bool) error) error
-	// Forget deletes documents from the device, unless they are gone already.
+	// Forget deletes documents from the device in their order, and stops at a failure. It skips those that are gone.
 	Forget(context.Context, ...*Doc) error
 }
 
@@ -57,6 +58,8 @@ type Library interface {
 type Errands interface {
 	// OfferAgain offers a document to one of its keepers in the background.
 	OfferAgain(doc commit.ID, keeper commit.Author)
+	// Dismiss removes a member who has asked for that.
+	Dismiss(context.Context, *Workspace, workspace.Request) error
 }
 
 // Set groups a replica's documents by their workspaces.
@@ -68,7 +71,7 @@ type Set struct {
 	catchUps catchup.Progress
 	term     workspace.Term
 
-	tend, fetch, expire chan struct{} // tokens that wake the loops of Run
+	tend, fetch, expire, dismiss chan struct{} // tokens that wake the loops of Run
 
 	mu    sync.Mutex // guards byKey; only a space's mu is taken under it
 	byKey map[workspace.Key]*space
@@ -110,7 +113,7 @@ func (x *Set) LoadIndexes(ctx context.Context) error {
 func NewSet(set *stored.Set, at *station.Station, mesh *meshsync.Mesh, docs Library, trashTime time.Duration) *Set {
 	return &Set{
 		set: set, station: at, mesh: mesh, docs: docs, term: workspace.Term(trashTime), byKey: make(map[workspace.Key]*space),
-		tend: make(chan struct{}, 1), fetch: make(chan struct{}, 1), expire: make(chan struct{}, 1),
+		tend: make(chan struct{}, 1), fetch: make(chan struct{}, 1), expire: make(chan struct{}, 1), dismiss: make(chan struct{}, 1),
 	}
 }
 

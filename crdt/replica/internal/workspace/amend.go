@@ -104,12 +104,15 @@ func (v *Review) grantsBy(signer crdt.Device) (grants []commit.Grant) {
 
 // lacksKept reports whether a revocation here would void a commit that the remover has kept.
 func (v *Review) lacksKept(core *crdt.Doc, by Actor, locked []commit.ID) bool {
-	lacks := func(device commit.Author) bool {
-		id, ok := by.Listing.kept(core.ID(), device)
-		return ok && (!by.has(core, id) || slices.Contains(locked, id))
-	}
+	lacks := func(device commit.Author) bool { return by.lacksKept(core, device, locked) }
 	return slices.ContainsFunc(v.surplus, func(m crdt.Device) bool { return m.Role >= commit.Write && lacks(m.Card.Device) }) ||
 		slices.ContainsFunc(v.pending, func(x removal) bool { return lacks(x.card.Device) })
+}
+
+// lacksKept reports whether the index names a last commit of a device that is missing in a document, or locked.
+func (by Actor) lacksKept(core *crdt.Doc, device commit.Author, locked []commit.ID) bool {
+	id, ok := by.Listing.kept(core.ID(), device)
+	return ok && (!by.has(core, id) || slices.Contains(locked, id))
 }
 
 // has reports whether a kept commit is part of a document, be it in the history or in the base.

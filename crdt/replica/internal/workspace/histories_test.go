@@ -237,6 +237,7 @@ type oracle struct {
 	edits       []edit
 	revocations []revocation
 	notices     []signedNotice
+	asked       []commit.Author // to be removed
 	versions    []authority.Set // of the index, that any device has had
 }
 

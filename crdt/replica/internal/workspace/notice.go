@@ -47,11 +47,12 @@ const (
 // EndsKeeping reports whether keepers drop and refuse a document.
 func (f Fate) EndsKeeping() bool { return f == Expired || f == Purged }
 
-// notices sums up the valid notices of managers.
+// notices sums up the valid notices.
 type notices struct {
 	fates      map[commit.ID]Fate
-	count      int
+	count      int              // of the notices about documents
 	lastExpiry *authority.Entry // or nil
+	requests   []int            // the amendments that ask for a removal
 }
 
 // noticesOf reads the notices of an index. The result does not depend on the order in which they have arrived.
@@ -60,6 +61,9 @@ func noticesOf(r *authority.Roster, view *authority.View) notices {
 	standing := make(map[commit.ID][]int) // the notices of expiry that no later one has cancelled
 	for i := range r.Len() {
 		e := r.Entry(i)
+		if statementOf(e) == leavingNotice && view.Power(i) >= commit.Write {
+			n.requests = append(n.requests, i)
+		}
 		fate, docs := noticeOf(e)
 		if fate == Unnoticed || view.Power(i) < commit.Manage {
 			continue

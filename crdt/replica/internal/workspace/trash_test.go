@@ -101,7 +101,7 @@ type signedNotice struct {
 	docs []commit.ID
 }
 
-// useTrash lets a device delete or restore a document, or sign a notice about it. Any order of these must be safe.
+// useTrash lets a device delete or restore a document, or sign any notice. Any order of these must be safe.
 func (w *world) useTrash() {
 	d, doc := pick(w, w.devices[:5]), pick(w, w.docs)
 	if d.team == nil {
@@ -114,10 +114,14 @@ func (w *world) useTrash() {
 		w.edit(d, d.docs[w.index], func(tx *crdt.Tx) { Restore(tx, doc) })
 	case 2, 3, 4:
 		w.notify(d, pick(w, []Fate{Expired, Expired, Expired, Restored, Restored, Restored, Purged}), doc)
+	case 5:
+		if d.team.CheckLeave(d.Device) == nil && w.changeTeam(d, d.team.AskToLeave(d.Device)) != (commit.ID{}) {
+			w.asked = append(w.asked, d.Device)
+		}
 	}
 }
 
-// checkTrash compares the deletions and fates on all members. A keeper has the fates too.
+// checkTrash compares the deletions, requests and fates on all members. A keeper has the fates too.
 func (w *world) checkTrash() {
 	ann := w.devices[0]
 	deletions := ListingOf(ann.docs[w.index]).Deletions()
@@ -128,6 +132,12 @@ func (w *world) checkTrash() {
 		}
 		if !m.Keeper && !maps.Equal(ListingOf(d.docs[w.index]).Deletions(), deletions) {
 			check(fmt.Errorf("%s has other deletions than the owner", d.name))
+		}
+		for _, other := range w.devices {
+			asks := d.team.HasAsked(other.Device)
+			if asks != ann.team.HasAsked(other.Device) || (asks && !slices.Contains(w.asked, other.Device)) {
+				check(fmt.Errorf("%s is wrong about a request of %s to leave", d.name, other.name))
+			}
 		}
 		for _, doc := range w.docs {
 			if got, want := d.team.Fate(doc), w.fateOf(doc); got != want {

@@ -5,7 +5,8 @@
 // no record of progress, so a crash loses nothing. Package spaces drives it.
 //
 // Read team.go first, for the membership of an index, and then review.go, which compares a document with it. This file
-// ties documents to their index, and listing.go has the index's content. trash.go and notice.go decide about deletions.
+// ties documents to their index, and listing.go has the index's content. trash.go and notice.go decide about deletions,
+// and leave.go about members who ask to be removed.
 //
 // Invariant: a device that knows of a removal, or has a document that shows its index to be old, gives the removed
 // person no key and seals no edit under a key that the person has.

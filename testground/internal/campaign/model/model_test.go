@@ -89,6 +89,7 @@ func TestStories(t *testing.T) {
 		{"members and devices come and go", "owner invite-remove; owner link-unlink; owner backup; owner recover-owner; owner kill; owner link-unlink; owner restore; owner recover; owner recover-owner; owner gc; holder link-unlink"},
 		{"a workspace outlives its repo", "owner workspace-visit; owner backup; owner workspace-kill; owner gc; owner recover; owner link-unlink; owner workspace-visit; owner archive; owner recover-tar; owner restore; owner workspace-kill"},
 		{"a deleted page returns, and then goes", "owner workspace-trash; holder workspace-trash"},
+		{"a writer leaves, and a founder hands over", "owner workspace-leave; owner workspace-take-over"},
 		{"attachments are kept and restored", "owner attach; owner kill; owner evict; holder get-attachment 0; holder gc; holder backup; holder recover; owner backup; owner forget-attachment 0; owner gc; owner get-attachment 0; owner open-backup; owner verify"},
 		{"a keeper follows a compaction and a rollback", "owner attach; owner keep 0; owner backup; owner compact 0; owner recover; owner keep 0; owner unkeep 0"},
 		{"a compacted document is backed up", "owner attach; owner archive; owner compact 0; owner compact-team; owner gc; owner backup; owner restore-tar; owner recover; owner gc; holder get-attachment 0; owner recover-tar; owner restore; owner compact 0; owner invite-remove"},

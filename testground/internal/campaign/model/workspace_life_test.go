@@ -24,6 +24,8 @@ func workspaceLifeOperations() []operation {
 	both := []string{owner, holder}
 	return []operation{
 		{"workspace-trash", 1, both, nil, trashPage},
+		{"workspace-leave", 1, both, nil, leaveFirm},
+		{"workspace-take-over", 1, both, nil, takeOverFirm},
 	}
 }
 
@@ -139,4 +141,45 @@ func trashPage(m *member, _ *file) {
 	}
 	time.Sleep(deviceTrashTime / 10)
 	f.checkDropped("deleted", f.founder, f.writer, f.keeper)
+}
+
+// leaveFirm has the writer leave while the founder is down, so that its work and its request travel through the keeper.
+func leaveFirm(m *member, _ *file) {
+	f := m.newFirm()
+	defer f.close()
+	f.founder.kill()
+	must(f.spaceOf(f.writer).WaitKept(m.ctx()), "wait for the keeper")
+	left, err := f.spaceOf(f.writer).Leave(m.ctx(), replica.LeaveOptions{})
+	if err != nil || !left.Asked || len(left.Owned) != 1 {
+		violate(operationsSucceed, "the writer leaves with %v: %v", left, err)
+	}
+	f.checkDropped("left", f.writer)
+	f.collectAll(f.writer, f.keeper)
+
+	f.founder.start()
+	f.founder = f.move(f.founder)
+	time.Sleep(2 * time.Minute)
+	if former, err := f.spaceOf(f.founder).FormerMembers(m.ctx()); err != nil || len(former) != 1 {
+		violate(removalHolds, "the former members are %v: %v", former, err)
+	}
+	f.checkPage(f.founder)
+}
+
+// takeOverFirm has the writer replace the founder, and then lose its repo.
+func takeOverFirm(m *member, _ *file) {
+	f := m.newFirm()
+	defer f.close()
+	_, pending, err := f.spaceOf(f.writer).TakeOver(m.ctx(), documentsOf(f.founder.Node).Author(), replica.RecoveryKey{})
+	if err != nil || len(pending) > 0 {
+		violate(operationsSucceed, "the takeover leaves %v: %v", pending, err)
+	}
+	f.writer = f.move(f.writer)
+	f.collectAll(f.writer)
+
+	key := f.write(f.checkPage(f.writer))
+	must(f.spaceOf(f.writer).WaitKept(m.ctx()), "wait for the keeper")
+	m.settle()
+	if page, err := documentsOf(f.founder.Node).Lookup(f.page); err == nil && f.shows(page, key) {
+		violate(removalHolds, "the former owner reads a later edit")
+	}
 }

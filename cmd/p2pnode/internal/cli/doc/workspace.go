@@ -11,7 +11,8 @@ import (
 )
 
 func workspaceCommand(a *app) *cobra.Command {
-	cmd := env.Group("workspace", "Share many private documents with the same members", workspaceCreateCommand(a), workspaceKeeperCommand(a))
+	cmd := env.Group("workspace", "Share many private documents with the same members", workspaceCreateCommand(a), workspaceKeeperCommand(a),
+		workspaceLeaveCommand(a), workspaceTakeOverCommand(a))
 	cmd.Long = "A workspace is a set of private documents with the same members, keepers and recovery key. The commands\n" +
 		"of \"p2pnode doc\" take one of its documents by ID or as WORKSPACE/NAME, and fetch it if need be."
 	cmd.AddCommand(workspaceListCommands(a)...)

@@ -65,13 +65,7 @@ func workspaceRevokeCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if !b.Online {
-				a.Note("no daemon is running; the other members learn of the removal when it starts: p2pnode daemon")
-			}
-			a.noteUnsynced(r.Unsynced)
-			a.noteMissing(r.Missing)
-			err = a.Result(r, func() error { return cmp.Or(a.printRemoval(r.Removal), a.printPending(r.WorkspaceStatus)) })
-			return cmp.Or(err, unfetched(r.Unfetched), incomplete(args[0], r.WorkspaceStatus))
+			return a.removedFrom(b, args[0], r)
 		})
 	cmd.Long = "Remove a person from all documents, as \"p2pnode doc revoke\" does for one. A person owns the documents\n" +
 		"that they have created, and only the recovery key takes those away, on an owner's device.\n\n" +
@@ -79,6 +73,17 @@ func workspaceRevokeCommand(a *app) *cobra.Command {
 		"know of the removal, so the person reads nothing new there either."
 	cmd.Flags().BoolVar(&device, "device", false, "remove only the named device, not the other devices of its person")
 	return cmd
+}
+
+// removedFrom prints the outcome of a removal from a workspace.
+func (a *app) removedFrom(b *env.Backend, workspace string, r control.WorkspaceRemoval) error {
+	if !b.Online {
+		a.Note("no daemon is running; the other members learn of the removal when it starts: p2pnode daemon")
+	}
+	a.noteUnsynced(r.Unsynced)
+	a.noteMissing(r.Missing)
+	err := a.Result(r, func() error { return cmp.Or(a.printRemoval(r.Removal), a.printPending(r.WorkspaceStatus)) })
+	return cmp.Or(err, unfetched(r.Unfetched), incomplete(workspace, r.WorkspaceStatus))
 }
 
 func workspaceStatusCommand(a *app) *cobra.Command {

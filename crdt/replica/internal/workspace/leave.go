@@ -1,0 +1,90 @@
+package workspace
+
+import (
+	"fmt"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+)
+
+// leavingNotice is the notice by which a device asks to be removed. An entry in the index would not do, since any writer
+// could make one for any member.
+const leavingNotice = "leaving:"
+
+// Request is a member's wish to be removed.
+type Request struct {
+	Device    commit.Author // that asks
+	OneDevice bool          // it does not speak for its person
+	Leaving   roster.List   // the devices that the removal is about
+}
+
+// RequestOf returns the request that a member would make.
+//
+// A manager can give any device the person of another manager, and could so have an equal removed. A manager's device
+// therefore speaks for its person only if that is its own key.
+func (t *Team) RequestOf(device commit.Author) Request {
+	m, _ := t.Members.Find(device)
+	devices := t.Members.Of(m.Card.Person)
+	if devices.Highest() < commit.Manage || m.Card.Person == commit.Person(device) {
+		return Request{Device: device, Leaving: devices}
+	}
+	return Request{Device: device, OneDevice: true, Leaving: roster.List{m}}
+}
+
+// CheckLeave refuses a device that nobody could remove without the recovery key, or that is no member.
+func (t *Team) CheckLeave(device commit.Author) error {
+	m, _ := t.Members.Find(device)
+	switch {
+	case m.Role == commit.None, m.Keeper:
+		return fmt.Errorf("this device is no member; forget the workspace instead: %w", crdt.ErrRole)
+	case t.RequestOf(device).Leaving.Highest() == commit.Owner:
+		return fmt.Errorf("only the recovery key removes an owner; have another member take the workspace over with it: %w", crdt.ErrRole)
+	}
+	return nil
+}
+
+// AskToLeave returns the amendment by which a writer asks to be removed.
+func (t *Team) AskToLeave(device commit.Author) crdt.Amendment {
+	return t.statement(device, leavingNotice)
+}
+
+// HasAsked reports whether a member's request stands. A later grant of its role, as by a new invitation, cancels it.
+func (t *Team) HasAsked(device commit.Author) bool {
+	m, isMember := t.Members.Find(device)
+	for _, i := range t.notices.requests {
+		if isMember && t.amendments.Entry(i).Author == device && !t.grantsSince(i, m) {
+			return true
+		}
+	}
+	return false
+}
+
+// RequestsFor returns the standing requests that a device has the role to fulfil.
+func (t *Team) RequestsFor(manager commit.Author) (list []Request) {
+	for _, m := range t.Members {
+		if !t.HasAsked(m.Card.Device) {
+			continue
+		}
+		request := t.RequestOf(m.Card.Device)
+		if t.Role(manager) > max(request.Leaving.Highest(), commit.Write) {
+			list = append(list, request)
+		}
+	}
+	return list
+}
+
+// KeptDocs returns the documents for which the index names a last commit of a device.
+func (l *Listing) KeptDocs(device commit.Author) (docs []commit.ID) {
+	for key, entries := range l.allKept() {
+		if mapOf(entries)[device.String()] != nil {
+			docs = appendID(docs, key)
+		}
+	}
+	return docs
+}
+
+// HasKept reports whether the actor can read a device's last commit in a document, if the index names one.
+func (by Actor) HasKept(core *crdt.Doc, device commit.Author) bool {
+	return !by.lacksKept(core, device, lockedIn(core))
+}
