@@ -4,7 +4,7 @@
 //	go run ./examples/board               # create or reopen a workspace, and press Invite
 //	go run ./examples/board -join TICKET  # on the other machine
 //
-// Read board.go, workspace.go and tab.go for the use of package app. The rest is an ordinary local web server.
+// Read board.go, workspace.go, trash.go and tab.go for the use of package app. The rest is an ordinary local web server.
 package main
 
 import (

@@ -119,6 +119,39 @@ func TestJoinByFlagAndReopen(t *testing.T) {
 	}
 }
 
+func TestDeleteRestoreAndLeave(t *testing.T) {
+	call := func(p *process, board, action, text string) (answer string, ok bool) {
+		tab, _, _ := p.open(board)
+		response := p.request("POST", tab+"/"+action, fmt.Sprintf(`{"text": %q}`, text))
+		return strings.Trim(string(must.Get(io.ReadAll(response.Body))), "\"\n"), response.StatusCode == http.StatusOK
+	}
+	ann := start(t, t.TempDir())
+	_, first, _ := ann.open("")
+	if answer, ok := call(ann, first, "delete-board", ""); ok {
+		t.Errorf("the only board is deleted: %s", answer)
+	}
+	second, _ := call(ann, first, "board", "Second")
+	if next, _ := call(ann, first, "delete-board", ""); next != second {
+		t.Errorf("the deletion leads to %s, want %s", next, second)
+	}
+	if _, shown, _ := ann.open(first); shown != second {
+		t.Errorf("the link of a deleted board opens %s", shown)
+	}
+	call(ann, second, "restore-board", first)
+	if _, shown, items := ann.open(first); shown != first || len(items) != 3 {
+		t.Errorf("the link of a restored board opens %s, with %d items", shown, len(items))
+	}
+
+	ticket, _ := call(ann, first, "invite", "")
+	bob := start(t, t.TempDir(), "-join", ticket)
+	if answer, ok := call(bob, first, "leave", ""); !ok {
+		t.Fatalf("leave: %s", answer)
+	}
+	if _, shown, _ := bob.open(first); shown == "" || shown == first || shown == second {
+		t.Errorf("after leaving, the page shows %q", shown)
+	}
+}
+
 func TestSingleBoardIsCopiedIntoAWorkspace(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	a, err := app.Open(ctx, dir, app.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true})

@@ -90,7 +90,7 @@ func TestTwoPeople(t *testing.T) {
 	}{
 		{"invite", p.invite}, {"cards", p.cards}, {"partition", p.partition}, {"markup", p.markup}, {"deltas", p.deltas},
 		{"typing", p.typing}, {"in flight", p.inFlight}, {"IME", p.compose}, {"undo", p.undo}, {"failures", p.failures},
-		{"kill", p.kill}, {"boards", p.boards}, {"members", p.members}, {"paste", p.paste},
+		{"kill", p.kill}, {"boards", p.boards}, {"trash", p.trash}, {"members", p.members}, {"paste", p.paste},
 	} {
 		began := time.Now()
 		step.run()
@@ -99,6 +99,9 @@ func TestTwoPeople(t *testing.T) {
 	p.see(`$("#toast").matches(".error:not([hidden])") && $("#toast").innerText`, false)
 	p.bob.Call("Page.close", object{})
 	p.ann.See(`all("#others .avatar").length`, 0)
+
+	p.bob.window = window{b.NewWindow(), t}
+	p.leave()
 }
 
 func (p pair) invite() {
@@ -374,6 +377,25 @@ func (p pair) boards() {
 	}
 }
 
+func (p pair) trash() {
+	ann, bob := p.ann, p.bob
+	const tabs = `all("#tabs a").map((e) => e.textContent)`
+	bob.load("Runtime.evaluate", object{"expression": `$("#delete-board").click()`})
+	bob.See("document.title", "Packing")
+	p.see(tabs, []string{"Packing"})
+	ann.See(`$("#deleted").hidden`, false)
+	ann.Look("deleted")
+
+	bob.click(`$("#trash")`)
+	bob.See(`$("#trash-list span").textContent`, "Weekend in Lisbon (30 days left)")
+	bob.Look("trash")
+	bob.click(`$("#trash-list button")`)
+	p.see(tabs, []string{"Packing", "Weekend in Lisbon"})
+	ann.See(`$("#deleted").hidden`, true)
+	bob.load("Runtime.evaluate", object{"expression": `all("#tabs a")[1].click()`})
+	bob.status("synced")
+}
+
 func (p pair) members() {
 	ann, bob := p.ann, p.bob
 	const names = `all("#member-list span").map((e) => e.textContent).sort()`
@@ -419,4 +441,17 @@ func (p pair) paste() {
 	p.see(`notes.value.slice(1, -2) === paste`, true)
 	p.ann.See("notes.textLength - notes.selectionStart", 1)
 	p.bob.See("notes.selectionStart", 1)
+}
+
+func (p pair) leave() {
+	ann, bob := p.ann, p.bob
+	bob.load("Page.navigate", object{"url": "http://" + bob.process.url.Host})
+	bob.Eval(`$("#name-dialog").close()`)
+
+	ann.See(`$("#leave").hidden`, true)
+	bob.click(`$("#members")`)
+	bob.Eval(`void (window.confirm = () => true)`)
+	bob.load("Runtime.evaluate", object{"expression": `$("#leave").click()`})
+	bob.See("document.title", "Our board")
+	ann.See(`all("#member-list span").map((e) => e.textContent)`, []string{"Ann (you)"})
 }

@@ -21,6 +21,8 @@ var page embed.FS
 type server struct {
 	app  *app.App
 	tabs sync.Map // *tab by ID, while its event stream is open
+
+	beginning sync.Mutex // held while a first board is added, so that two tabs do not add one each
 }
 
 func (s *server) handler() http.Handler {
@@ -44,6 +46,13 @@ func (s *server) handler() http.Handler {
 
 // events opens a tab, and streams its events as lines of JSON. The tab ends with the request.
 func (s *server) events(w http.ResponseWriter, r *http.Request) {
+	s.beginning.Lock()
+	err := ensureBoard(r.Context(), s.app)
+	s.beginning.Unlock()
+	if failed(w, err) {
+		return
+	}
+
 	space, doc, err := openBoard(r.Context(), s.app, r.FormValue("board"))
 	if failed(w, err) {
 		return

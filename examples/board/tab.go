@@ -153,6 +153,12 @@ func (t *tab) call(ctx context.Context, action string, q request) (any, error) {
 		return t.space.Settle(ctx, app.SettleOptions{Key: q.Text})
 	case "board":
 		return addBoard(ctx, t.space, titled(q.Text))
+	case "delete-board":
+		return t.deleteBoard(ctx)
+	case "restore-board":
+		return nil, t.space.Restore(ctx, q.Text)
+	case "leave":
+		return leave(ctx, t.space)
 	case "presence":
 		if t.session == nil {
 			return nil, app.ErrRemoved

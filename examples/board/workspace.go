@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -66,6 +67,41 @@ func join(ctx context.Context, a *app.App, ticket string) (id string, err error)
 	return docs[0].ID, nil
 }
 
+// leave delivers this device's edits and its request to be removed, and deletes the workspace here.
+func leave(ctx context.Context, space *app.Workspace) (app.Left, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // the user is waiting
+	defer cancel()
+	left, err := space.Leave(ctx, app.LeaveOptions{})
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = errors.New("no other member has received your edits; try again when one is online")
+	}
+	return left, err
+}
+
+// ensureBoard gives a device without boards a new one. It may have left its only workspace, or members who were apart may
+// each have deleted one of the last two boards.
+func ensureBoard(ctx context.Context, a *app.App) error {
+	if _, err := begin(ctx, a); err != nil {
+		return err
+	}
+	list, err := places(ctx, a)
+	if err != nil || len(list) > 0 {
+		return err
+	}
+
+	names, err := a.Workspaces(ctx)
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	space, err := a.Workspace(ctx, names[0])
+	if err != nil {
+		return err
+	}
+	defer space.Close()
+	_, err = addBoard(ctx, space, titled("Our board"))
+	return err
+}
+
 // A place is a board in a workspace.
 type place struct{ Space, Board string }
 
@@ -121,12 +157,13 @@ func read(ctx context.Context, a *app.App, id string) (Board, error) {
 	return now.Value, err
 }
 
-// followWorkspace sends the titles of the other boards by their IDs, and which one has changed, until ctx ends.
+// followWorkspace sends the titles of the other boards by their IDs, which one has changed, and the trash, until
+// ctx ends.
 func (t *tab) followWorkspace(ctx context.Context, send func(object)) {
 	for changed, err := range t.space.Watch(ctx) {
 		docs := []app.WorkspaceDoc{changed}
 		if changed.ID == t.space.ID() {
-			docs, err = t.space.Docs(ctx)
+			docs, err = t.sendTrash(ctx, send)
 		}
 		if err != nil {
 			return // the tab's board fails too
@@ -143,4 +180,14 @@ func (t *tab) followWorkspace(ctx context.Context, send func(object)) {
 			send(object{"workspace": object{"titles": titles, "changed": changed.ID}})
 		}
 	}
+}
+
+// sendTrash sends the trash, and returns the boards in use.
+func (t *tab) sendTrash(ctx context.Context, send func(object)) ([]app.WorkspaceDoc, error) {
+	trash, err := t.trash(ctx)
+	if err != nil {
+		return nil, err
+	}
+	send(object{"trash": trash})
+	return t.space.Docs(ctx)
 }

@@ -20,8 +20,8 @@ export class Connection extends EventTarget {
   #seen = null; // the versions since the edit in flight was sent
   #wake = () => {};
 
-  // on listens for "snapshot", "change", "board", "authors", "workspace", "people", "membership", "error", or "state"
-  // for any change of the fields above.
+  // on listens for "snapshot", "change", "board", "authors", "workspace", "trash", "people", "membership", "error", or
+  // "state" for any change of the fields above.
   on(type, listener) {
     this.addEventListener(type, (event) => listener(event.detail));
   }
@@ -75,7 +75,7 @@ export class Connection extends EventTarget {
       this.#emit("change", event.change);
       this.#wake();
     }
-    for (const type of ["board", "authors", "workspace", "membership", "people"]) if (event[type]) this.#emit(type, event[type]);
+    for (const type of ["board", "authors", "workspace", "trash", "membership", "people"]) if (event[type]) this.#emit(type, event[type]);
     this.#emit("state");
   }
 

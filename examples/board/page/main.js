@@ -10,6 +10,7 @@ import { showMembers } from "./members.js";
 import { Notes } from "./notes.js";
 import { People } from "./people.js";
 import { showStatus } from "./status.js";
+import { showTrash } from "./trash.js";
 import { Workspace } from "./workspace.js";
 
 const connection = new Connection();
@@ -19,6 +20,7 @@ enableDragging(connection, new Cards(connection));
 new Workspace(connection);
 showStatus(connection);
 showMembers(connection);
+showTrash(connection);
 enableTitle();
 enableUndo();
 

@@ -1,8 +1,9 @@
-// The list of members, and the notice for a removed one.
+// The list of members, leaving, and the notice for a removed one.
 
 import { $, element, toast } from "./dom.js";
 
 const MANAGE = 3; // app.Manage
+const OWNER = 4; // app.Owner
 
 export function showMembers(connection) {
   let role;
@@ -22,9 +23,12 @@ export function showMembers(connection) {
     }
   };
 
+  $("#leave").onclick = leave;
+
   connection.on("membership", ({ Members, Removed }) => {
     role = Members.find((m) => m.Self)?.Role;
     $("#removed").hidden = !Removed;
+    $("#leave").hidden = Removed || role === OWNER;
     $("#notes").readOnly = $("#title").readOnly = Removed;
     $("#member-list").replaceChildren(...Members.map((m) => row(m, role >= MANAGE && role > m.Role)));
   });
@@ -42,6 +46,19 @@ export function showMembers(connection) {
     li.append(element("span", "", member.Self ? `${name} (you)` : name));
     if (removable) li.append(Object.assign(element("button", "plain", "Remove"), { onclick: () => remove(member, name) }));
     return li;
+  }
+
+  // The boards are deleted from this device, so the page's stream ends, and it reconnects to another board.
+  async function leave() {
+    if (!confirm("Leave this workspace? Your edits stay with the others, and its boards are deleted from this device.")) return;
+    $("#leave").disabled = true;
+    try {
+      await connection.call("leave");
+    } catch (error) {
+      $("#members-dialog").close();
+      toast(`You have not left: ${error.message}`, true);
+    }
+    $("#leave").disabled = false;
   }
 
   async function remove(member, name) {

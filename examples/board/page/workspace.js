@@ -5,6 +5,7 @@ import { $, arrange, element, setText, toast } from "./dom.js";
 export class Workspace {
   #titles = new Map(); // by board
   #unread = new Set(); // the boards that have changed since this page was opened
+  #deleted = new Set(); // the boards in the trash
   #authors = {}; // members by item
   #names = null; // by member, once they have arrived
   #items = [];
@@ -21,6 +22,10 @@ export class Workspace {
       for (const [id, title] of Object.entries(titles)) this.#titles.set(id, title);
       this.#unread.add(changed);
     });
+    on("trash", (boards) => {
+      for (const id of this.#deleted) if (id !== connection.board) this.#titles.delete(id); // it may have expired; a restored one is sent again
+      this.#deleted = new Set(boards.map((board) => board.ID));
+    });
     on("authors", (authors) => (this.#authors = authors));
     on("membership", ({ Members }) => (this.#names = new Map(Members.map((m) => [m.ID, m.Name || `Guest ${m.ID.slice(0, 6)}`]))));
     $("#new-board").onsubmit = (event) => this.#add(event);
@@ -32,7 +37,7 @@ export class Workspace {
   }
 
   get #boards() {
-    return [...this.#titles.keys()].sort((a, b) => this.#title(a).localeCompare(this.#title(b)));
+    return [...this.#titles.keys()].filter((id) => !this.#deleted.has(id)).sort((a, b) => this.#title(a).localeCompare(this.#title(b)));
   }
 
   #draw() {
