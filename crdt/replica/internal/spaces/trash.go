@@ -1,7 +1,6 @@
 package spaces
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -125,18 +124,22 @@ func (w *Workspace) Trash(ctx context.Context) (list []Deleted, err error) {
 
 // Delete puts a document, given by its name or ID, into the trash of all members.
 func (w *Workspace) Delete(ctx context.Context, nameOrID string) error {
-	return w.withName(ctx, fmt.Sprintf("delete %q in", nameOrID), "", func(ctx context.Context, l *workspace.Listing) error {
-		id, err := w.resolveExisting(ctx, l, nameOrID)
-		if err != nil {
-			return err
-		}
-
-		// A repeated call writes nothing, or it would begin the count again, and could undo a concurrent restore.
-		if _, deleted := l.Deletion(id); deleted && w.me().Role >= commit.Write {
-			return nil
-		}
-		return w.EditIndex(ctx, func(tx *crdt.Tx) { workspace.Delete(tx, id, rand.Int64()) })
+	return w.Call(ctx, fmt.Sprintf("delete %q in", nameOrID), func(ctx context.Context, _ *workspace.Listing) error {
+		return w.changeList(ctx, func(l *workspace.Listing) error { return w.enterDeletion(ctx, l, nameOrID) })
 	})
+}
+
+func (w *Workspace) enterDeletion(ctx context.Context, l *workspace.Listing, nameOrID string) error {
+	id, err := w.resolveExisting(ctx, l, nameOrID)
+	if err != nil {
+		return err
+	}
+
+	// A repeated call writes nothing, or it would begin the count again, and could undo a concurrent restore.
+	if _, deleted := l.Deletion(id); deleted && w.me().Role >= commit.Write {
+		return nil
+	}
+	return w.EditIndex(ctx, func(tx *crdt.Tx) { workspace.Delete(tx, id, rand.Int64()) })
 }
 
 // Restore takes a document, given by its name or ID, out of the trash of all members.
@@ -152,7 +155,7 @@ func (w *Workspace) Restore(ctx context.Context, nameOrID string) (restored Entr
 			return err
 		}
 		restored = entryOf(l, id)
-		return w.restore(ctx, id)
+		return w.changeList(ctx, func(l *workspace.Listing) error { return w.removeDeletion(ctx, l, id) })
 	})
 	if err != nil {
 		return Entry{}, err
@@ -160,17 +163,8 @@ func (w *Workspace) Restore(ctx context.Context, nameOrID string) (restored Entr
 	return restored, nil
 }
 
-func (w *Workspace) restore(ctx context.Context, id commit.ID) error {
-	if err := w.space.naming.Take(ctx); err != nil {
-		return err
-	}
-	defer w.space.naming.Unlock()
-	l, err := w.listing(ctx)
-	if err := cmp.Or(err, w.index.stored.CheckRemoved()); err != nil {
-		return err
-	}
-
-	// The document may have been dropped or restored during the wait.
+func (w *Workspace) removeDeletion(ctx context.Context, l *workspace.Listing, id commit.ID) error {
+	// The document may have been dropped or restored while Restore waited for it.
 	if w.space.doc(id) == nil || w.isGone(ctx, l, id) {
 		return errGone
 	}
@@ -187,33 +181,23 @@ func (w *Workspace) restore(ctx context.Context, id commit.ID) error {
 func (w *Workspace) Purge(ctx context.Context, namesOrIDs []string) error {
 	return w.Call(ctx, "purge documents of", func(ctx context.Context, _ *workspace.Listing) error {
 		w.index.members.SyncBriefly(ctx) // another member may have restored one
-		ids, err := w.signPurge(ctx, namesOrIDs)
-		if err != nil {
+		if err := w.changeList(ctx, func(l *workspace.Listing) error { return w.signPurge(ctx, l, namesOrIDs) }); err != nil {
 			return err
 		}
-		return w.drop(ctx, func() ([]commit.ID, error) { return ids, nil })
+		return w.dropByNotice(ctx)
 	})
 }
 
-// signPurge signs the notices of Purge, and returns their documents.
-func (w *Workspace) signPurge(ctx context.Context, namesOrIDs []string) (ids []commit.ID, _ error) {
-	if err := w.space.naming.Take(ctx); err != nil {
-		return nil, err
-	}
-	defer w.space.naming.Unlock()
-	l, err := w.listing(ctx)
-	if err != nil {
-		return nil, err
-	}
-
+func (w *Workspace) signPurge(ctx context.Context, l *workspace.Listing, namesOrIDs []string) error {
+	var ids []commit.ID
 	for _, nameOrID := range namesOrIDs {
 		id, err := w.resolveInTrash(ctx, l, nameOrID)
 		if err != nil {
-			return nil, fmt.Errorf("find %q, which must be deleted first: %w", ticket.Document.Hide(nameOrID), err)
+			return fmt.Errorf("find %q, which must be deleted first: %w", ticket.Document.Hide(nameOrID), err)
 		}
 		ids = append(ids, id)
 	}
-	return ids, w.sign(ctx, workspace.Purged, ids)
+	return w.sign(ctx, workspace.Purged, ids)
 }
 
 // sign writes the notices that give documents a fate.

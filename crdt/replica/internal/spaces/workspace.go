@@ -150,19 +150,27 @@ func (w *Workspace) Rename(ctx context.Context, nameOrID, name string) error {
 // withName is call for an f that gives a document a name, which is valid. No other call gives one meanwhile.
 func (w *Workspace) withName(ctx context.Context, action, name string, f func(context.Context, *workspace.Listing) error) error {
 	return w.Call(ctx, action, func(ctx context.Context, _ *workspace.Listing) error {
-		if err := w.space.naming.Take(ctx); err != nil {
-			return err
-		}
-		defer w.space.naming.Unlock()
-		l, err := w.listing(ctx)
-		if err := cmp.Or(err, stored.CheckName(name), w.index.stored.CheckRemoved()); err != nil {
+		if err := stored.CheckName(name); err != nil {
 			return err
 		}
 		if !utf8.ValidString(name) {
 			return fmt.Errorf("the name is not UTF-8: %w", store.ErrName)
 		}
-		return f(ctx, l)
+		return w.changeList(ctx, func(l *workspace.Listing) error { return f(ctx, l) })
 	})
+}
+
+// changeList runs f with the latest listing, while nothing else on this device names, deletes, restores or drops a document.
+func (w *Workspace) changeList(ctx context.Context, f func(*workspace.Listing) error) error {
+	if err := w.space.naming.Take(ctx); err != nil {
+		return err
+	}
+	defer w.space.naming.Unlock()
+	l, err := w.listing(ctx)
+	if err := cmp.Or(err, w.index.stored.CheckRemoved()); err != nil {
+		return err
+	}
+	return f(l)
 }
 
 func (w *Workspace) checkFree(l *workspace.Listing, name string) error {
