@@ -117,7 +117,8 @@ func (s *story) checkDeparture(who, witness int, notes []*note) {
 		s.t.Errorf("%d still has the role %s", who, role)
 	}
 	for _, n := range notes {
-		if !s.shows(witness, n) {
+		isDeleted := s.mayBeLost(n.page) && !s.isListed(witness, n.page) // a new role makes a void deletion valid
+		if !s.shows(witness, n) && !isDeleted {
 			s.t.Errorf("the last edit of %d in page%d is lost", who, slices.Index(s.pages, n.page))
 		}
 	}
