@@ -23,6 +23,7 @@ func workspaceMethods() []method {
 		{"replica.Replica.CreateWorkspace", varies, func(*fixture) []any { return []any{"", replica.PrivateOptions{Recovery: newCard()}} }},
 		{"replica.Replica.Workspace", varies, func(f *fixture) []any { return []any{f.newWorkspace().Index().Name()} }},
 		{"replica.Replica.Workspaces", varies, nil},
+		{"replica.UnsentError.Error", 0, nil},
 		{"replica.Workspace.Create", varies, with("")},
 		{"replica.Workspace.Creator", varies, with("plan")},
 		{"replica.Workspace.Delete", varies, with("plan")},

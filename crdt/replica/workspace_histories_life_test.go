@@ -143,6 +143,9 @@ func (s *story) takeOver(heir int) {
 	notes := s.writeLast(0)
 	s.log("%d takes over", heir)
 	_, pending, err := s.people[heir].acme().TakeOver(s.ctx, s.people[0].Author(), s.key)
+
+	// The heir's new role makes a void restore valid, even of a page that all have dropped.
+	pending = slices.DeleteFunc(pending, func(d replica.PendingDoc) bool { return d.Need == replica.NeedFetch && s.mayBeLost(d.ID) })
 	if err != nil || len(pending) > 0 {
 		s.t.Errorf("the takeover leaves %v: %v", pending, err)
 	}
