@@ -447,6 +447,7 @@ func (p pair) leave() {
 	ann, bob := p.ann, p.bob
 	bob.load("Page.navigate", object{"url": "http://" + bob.process.url.Host})
 	bob.Eval(`$("#name-dialog").close()`)
+	bob.status("synced") // the page has its tab, and nothing is left to deliver
 
 	ann.See(`$("#leave").hidden`, true)
 	bob.click(`$("#members")`)
