@@ -215,6 +215,21 @@ func (s *server) memberRoutes() []route {
 		{"POST", "doc/copy", s.events(s.docCopy)},
 		{"GET", "workspace/export", s.data(s.workspaceExport)},
 		{"POST", "workspace/import", s.upload(s.onWorkspace(s.workspaceImport))},
+		// api_workspace_trash.go
+		{"POST", "workspace/delete", s.events(s.onWorkspace(workspaceDelete))},
+		{"GET", "workspace/trash", s.events(s.onWorkspace(workspaceTrash))},
+		{"POST", "workspace/restore", s.events(s.onWorkspace(workspaceRestore))},
+		{"POST", "workspace/purge", s.events(s.onWorkspace(workspacePurge))},
+		// api_workspace_about.go
+		{"GET", "workspace/title", s.events(s.onWorkspace(workspaceTitle))},
+		{"POST", "workspace/title", s.events(s.onWorkspace(workspaceSetTitle))},
+		{"GET", "workspace/former", s.events(s.onWorkspace(workspaceFormer))},
+		{"GET", "workspace/creator", s.events(s.onWorkspace(workspaceCreator))},
+		{"GET", "workspace/delivery", s.events(s.onWorkspace(workspaceDelivery))},
+		{"POST", "workspace/wait", s.events(s.onWorkspace(workspaceWaitDelivered))},
+		// api_workspace_leave.go
+		{"POST", "workspace/leave", s.events(s.onWorkspace(workspaceLeave))},
+		{"POST", "workspace/take-over", s.events(s.onWorkspace(workspaceTakeOver))},
 		// api_device.go
 		{"POST", "device/link", s.events(with(flag("internet"), s.deviceLink))},
 		{"POST", "device/join", s.events(checked(s.deviceJoin))},

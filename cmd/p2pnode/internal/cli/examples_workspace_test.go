@@ -30,14 +30,23 @@ func workspaceExampleSetup(command string) []string {
 		return []string{served, `p2pnode workspace keeper add acme MULTIADDR`}
 	case "join":
 		return []string{noDaemon, `p2pnode --repo "$REMOTE" workspace create joined`, `TICKET=p2pnode --repo "$REMOTE" workspace share joined`}
-	case "rename":
+	case "rename", "delete", "creator":
 		return append(acme, `p2pnode workspace add acme plan`)
+	case "trash", "restore", "purge":
+		return append(acme, `p2pnode workspace add acme plan`, `p2pnode workspace delete acme plan`)
 	case "unlist":
 		return append(acme, `p2pnode doc forget "$(p2pnode workspace add acme draft)"`)
 	case "role", "revoke":
 		return append(acme, `p2pnode workspace invite acme CARD`, `PERSON=echo AUTHOR_KEY`)
 	case "import":
 		return append(acme, `p2pnode workspace create old`, `p2pnode workspace add old plan`, `p2pnode workspace export old acme-files`)
+	case "leave":
+		return []string{`p2pnode workspace forget acme || true`, `p2pnode --repo "$REMOTE" workspace create left`,
+			`p2pnode workspace join "$(p2pnode --repo "$REMOTE" workspace share left --role write)" --name acme`}
+	case "take-over":
+		return []string{noDaemon, `p2pnode --repo ../founder workspace create acme 2> recovery.txt`,
+			`p2pnode --repo ../founder workspace invite acme "$(p2pnode card)"`, `PERSON=p2pnode --repo ../founder card`,
+			`p2pnode --repo ../founder doc export acme acme.car`, `p2pnode doc import acme.car acme`}
 	case "recover":
 		return []string{noDaemon, `p2pnode --repo ../lost workspace create acme 2> recovery.txt`,
 			`p2pnode --repo ../lost doc export acme acme.car`, `p2pnode doc import acme.car acme`}

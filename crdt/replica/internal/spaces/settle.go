@@ -57,12 +57,15 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 			if need == NeedKey && isReader && !l.Has(d.id) { // no owner will hear of it
 				need = NeedCopy
 			}
+			if need == NeedFetch && !w.isInUse(l, d.id) { // the others may have dropped it
+				continue
+			}
 			if need != "" {
 				list = append(list, PendingDoc{entryOf(l, d.id), need})
 			}
 		}
 		for _, id := range l.IDs() {
-			if w.space.doc(id) == nil && !w.space.isForeign(id) {
+			if w.space.doc(id) == nil && w.isInUse(l, id) {
 				list = append(list, PendingDoc{entryOf(l, id), NeedFetch})
 			}
 		}
@@ -156,12 +159,22 @@ func (w *Workspace) PendingWith(ctx context.Context, docs []Entry, need Need) ([
 
 // CheckKey refuses a recovery key that this device cannot use. Nil passes.
 func (w *Workspace) CheckKey(key ed25519.PrivateKey) error {
-	switch team := w.Team(); {
-	case key == nil:
-	case commit.AuthorOf(key) != team.Recovery.Device:
-		return fmt.Errorf("%w: it belongs to another workspace", recovery.ErrRecoveryKey)
-	case team.Role(w.index.set.Author) < commit.Owner:
+	if key == nil {
+		return nil
+	}
+	if err := w.checkOwnKey(key); err != nil {
+		return err
+	}
+	if w.me().Role < commit.Owner {
 		return fmt.Errorf("only an owner's device uses the recovery key; to replace a lost one, recover the workspace: %w", crdt.ErrRole)
+	}
+	return nil
+}
+
+// checkOwnKey refuses the recovery key of another workspace.
+func (w *Workspace) checkOwnKey(key ed25519.PrivateKey) error {
+	if commit.AuthorOf(key) != w.Team().Recovery.Device {
+		return fmt.Errorf("%w: it belongs to another workspace", recovery.ErrRecoveryKey)
 	}
 	return nil
 }
