@@ -85,16 +85,16 @@ func mentionStaysFixed(t *testing.T, d *app.Doc[wikiPage]) {
 	same(t, delta[len(delta)-1], app.DeltaOp{Insert: "!"})
 }
 
-// A team is two devices in a workspace, in which Ann has written "plan" with a link to a page without a name.
-type team struct {
+// A wiki is two devices in a workspace, in which Ann has written "plan" with a link to a page without a name.
+type wiki struct {
 	ann, bob       *app.App
 	hers, his      *app.Workspace
 	plan, appendix *app.Doc[wikiPage]
 }
 
-func newTeam(t *testing.T) *team {
+func newWiki(t *testing.T) *wiki {
 	ctx := patient(t)
-	x := &team{ann: device(t, ""), bob: device(t, "")}
+	x := &wiki{ann: device(t, ""), bob: device(t, "")}
 	x.hers = must(x.ann.CreateWorkspace(ctx, "acme"))
 	x.appendix = must(app.CreateIn[wikiPage](ctx, x.hers, ""))
 	x.plan = must(app.CreateIn[wikiPage](ctx, x.hers, "plan"))
@@ -106,7 +106,7 @@ func newTeam(t *testing.T) *team {
 }
 
 func TestCopiesOutliveTheirSource(t *testing.T) {
-	ctx, x := patient(t), newTeam(t)
+	ctx, x := patient(t), newWiki(t)
 	want := jsonOf(ctx, x.plan)
 	single := must(app.Copy(ctx, must(app.LoadIn[wikiPage](ctx, x.his, "plan")), "mine"))
 	check(x.ann.Close())
@@ -128,7 +128,7 @@ func TestCopiesOutliveTheirSource(t *testing.T) {
 }
 
 func TestACopyNeedsItsAttachments(t *testing.T) {
-	ctx, x := patient(t), newTeam(t)
+	ctx, x := patient(t), newWiki(t)
 	plan := must(app.LoadIn[wikiPage](ctx, x.his, "plan"))
 	x.bob.SetOnline(false)
 	if _, err := app.CopyIn(ctx, x.his, plan, "copy"); err == nil {
@@ -138,7 +138,7 @@ func TestACopyNeedsItsAttachments(t *testing.T) {
 }
 
 func TestAnImportEqualsItsExport(t *testing.T) {
-	ctx, x := patient(t), newTeam(t)
+	ctx, x := patient(t), newWiki(t)
 	dir := filepath.Join(t.TempDir(), "acme")
 	same(t, must(x.his.Export(ctx, dir, app.ExportOptions{})), nil)
 	same(t, must(x.his.Export(ctx, dir+"-again", app.ExportOptions{Partial: true})), nil)
@@ -183,7 +183,7 @@ func TestAnExportTakesAnyName(t *testing.T) {
 }
 
 func TestAnExportIsWholeOrSaysWhatItLacks(t *testing.T) {
-	ctx, x := patient(t), newTeam(t)
+	ctx, x := patient(t), newWiki(t)
 	x.bob.SetOnline(false)
 	parent := t.TempDir()
 	dir := filepath.Join(parent, "acme")
