@@ -233,7 +233,8 @@ func (x *exporter[A]) uniquePath(folder, stem, id, extension string) string {
 	if stem != "" {
 		stem += "-"
 	}
-	if extension = portable(strings.TrimPrefix(extension, "."), extensionSizeMax); extension != "" {
+	extension = portable(strings.TrimPrefix(extension, "."), extensionSizeMax)
+	if extension != "" {
 		extension = "." + strings.ReplaceAll(extension, "tar_", "tar.")
 	}
 
