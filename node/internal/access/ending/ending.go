@@ -9,7 +9,6 @@ package ending
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -19,6 +18,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/midstate"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -28,8 +28,6 @@ const (
 	tailSizeMin = 32
 	// blockSizeMin is the size in bytes below which a block costs about as much as its ending.
 	blockSizeMin = 256
-	// stateMagic begins a marshalled SHA-256, which goes on with the state, a buffer of one chunk, and the length.
-	stateMagic = "sha\x03"
 )
 
 var errForged = errors.New("the ending is not that of the block")
@@ -55,8 +53,8 @@ func encode(data []byte) []byte {
 	}
 	hash, offset := sha256.New(), tailOffset(len(data))
 	hash.Write(data[:offset])
-	state, _ := hash.(encoding.BinaryMarshaler).MarshalBinary() // it never fails
-	return slices.Concat(size, state[len(stateMagic):][:sha256.Size], data[offset:])
+	state := midstate.Of(hash)
+	return slices.Concat(size, state[:], data[offset:])
 }
 
 // decode reads and verifies the ending of c. ok is false if there is none, or if it is not that of a whole file.
@@ -89,10 +87,7 @@ func decode(r io.Reader, c cid.Cid) (file unixfs.Link, ok bool, _ error) {
 // completes reports whether SHA-256, in a state that it has after offset bytes, gets to the hash of c by the tail.
 // The hash also covers the length.
 func completes(state []byte, offset int, tail []byte, c cid.Cid) bool {
-	marshalled := slices.Concat([]byte(stateMagic), state, make([]byte, sha256.BlockSize))
-	marshalled = binary.BigEndian.AppendUint64(marshalled, uint64(offset))
-	hash := sha256.New()
-	err := hash.(encoding.BinaryUnmarshaler).UnmarshalBinary(marshalled)
+	hash := midstate.Resume(midstate.State(state), offset)
 	hash.Write(tail)
-	return err == nil && bytes.Equal(c.Hash(), hash.Sum([]byte{multihash.SHA2_256, sha256.Size}))
+	return bytes.Equal(c.Hash(), hash.Sum([]byte{multihash.SHA2_256, sha256.Size}))
 }
