@@ -29,7 +29,15 @@ func Decode(buf []byte) (Frame, error) {
 	case typeRequest:
 		f = Request{p.channel(), p.ranges()}
 	case typeResume:
-		f = Resume{p.channel(), p.number(), int(p.upTo(block.SizeMax))}
+		f = Resume{p.channel(), p.number(), p.size()}
+	case typePull:
+		f = Pull{p.channel(), p.number(), p.size()}
+	case typeGotTail:
+		f = GotTail{p.channel(), p.number(), p.size()}
+	case typeHaveTail:
+		f = HaveTail{p.channel(), p.number(), p.size()}
+	case typeSlice:
+		f = p.slice()
 	case typeCancel:
 		f = Cancel{p.channel(), p.ranges()}
 	case typeGot:
@@ -71,7 +79,7 @@ func Decode(buf []byte) (Frame, error) {
 }
 
 // DecodeHead decodes the first bytes of a frame that has length bytes. For a Block or Part it returns a Part with the
-// data so far, a slice of head. For Nodes it returns only the channel. For all else it returns nil.
+// data so far, a slice of head. For Nodes and a Slice it returns only the channel, and for all else nil.
 func DecodeHead(head []byte, length int) Frame {
 	if len(head) == 0 || length > SizeMax {
 		return nil
@@ -82,6 +90,8 @@ func DecodeHead(head []byte, length int) Frame {
 	switch head[0] {
 	case typeNodes:
 		f = Nodes{Channel: p.channel()}
+	case typeSlice:
+		f = Slice{Channel: p.channel()}
 	case typeBlock:
 		part := Block{p.channel(), p.number(), p.bytes(p.Len())}.AsPart()
 		part.Size = min(part.Size+length-len(head), block.SizeMax)
@@ -114,6 +124,7 @@ func (p *parser) upTo(most uint64) uint64 {
 }
 
 func (p *parser) number() int     { return int(p.upTo(numberMax)) }
+func (p *parser) size() int       { return int(p.upTo(block.SizeMax)) }
 func (p *parser) channel() uint32 { return uint32(p.upTo(ChannelMax)) }
 
 // count reads how many parts follow, each of at least size bytes.
@@ -160,9 +171,23 @@ func (p *parser) open() Open {
 
 // part reads a Part, which must lie within its leaf.
 func (p *parser) part() Part {
-	f := Part{p.channel(), p.number(), int(p.upTo(block.SizeMax)), p.number(), p.bytes(p.Len())}
+	f := Part{p.channel(), p.number(), p.size(), p.number(), p.bytes(p.Len())}
 	if end := f.Offset + len(f.Data); end > f.Size {
 		p.Fail(fmt.Errorf("part up to byte %d of %d: %w", end, f.Size, ErrMalformed))
+	}
+	return f
+}
+
+// slice reads a Slice, which must have bytes, and lie on the grid within its leaf.
+func (p *parser) slice() Slice {
+	f := Slice{Channel: p.channel(), Number: p.number(), Size: p.size(), Offset: p.size()}
+	f.More = p.upTo(1) == 1
+	copy(f.State[:], p.bytes(len(f.State)))
+	f.Data = p.bytes(p.Len())
+
+	onGrid := f.Offset%SliceUnit == 0 && (f.End()%SliceUnit == 0 || f.End() == f.Size)
+	if len(f.Data) == 0 || f.End() > f.Size || !onGrid {
+		p.Fail(fmt.Errorf("slice from byte %d to %d of %d: %w", f.Offset, f.End(), f.Size, ErrMalformed))
 	}
 	return f
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"iter"
+	"slices"
 
 	"github.com/ipfs/go-cid"
 )
@@ -25,8 +27,11 @@ func NewWriter(w io.Writer) *Writer {
 }
 
 // Write sends frames, without copying blocks, and flushes.
-func (w *Writer) Write(frames ...Frame) error {
-	for _, f := range frames {
+func (w *Writer) Write(frames ...Frame) error { return w.WriteSeq(slices.Values(frames)) }
+
+// WriteSeq is like Write, but takes each frame only when the earlier ones are nearly written.
+func (w *Writer) WriteSeq(frames iter.Seq[Frame]) error {
+	for f := range frames {
 		w.head = f.encode(w.head[:0])
 		data := leafData(f)
 		size := len(w.head) + len(data)
@@ -48,6 +53,8 @@ func (w *Writer) Write(frames ...Frame) error {
 func leafData(f Frame) []byte {
 	switch f := f.(type) {
 	case Block:
+		return f.Data
+	case Slice:
 		return f.Data
 	case Part:
 		return f.Data
@@ -76,6 +83,23 @@ func (f Part) encode(b encoder) encoder {
 	return b.on(typePart, f.Channel).numbers(f.Number, f.Size, f.Offset)
 }
 
+func (f Pull) encode(b encoder) encoder {
+	return b.on(typePull, f.Channel).numbers(f.Number, f.Tail)
+}
+
+func (f GotTail) encode(b encoder) encoder {
+	return b.on(typeGotTail, f.Channel).numbers(f.Number, f.Tail)
+}
+
+func (f HaveTail) encode(b encoder) encoder {
+	return b.on(typeHaveTail, f.Channel).numbers(f.Number, f.Tail)
+}
+
+func (f Slice) encode(b encoder) encoder {
+	b = b.on(typeSlice, f.Channel).numbers(f.Number, f.Size, f.Offset).flag(f.More)
+	return append(b, f.State[:]...)
+}
+
 func (f Index) encode(b encoder) encoder {
 	return b.on(typeIndex, f.Channel).numbers(f.Nodes, f.Leaves, f.Pushed)
 }
@@ -85,11 +109,7 @@ func (f Miss) encode(b encoder) encoder {
 }
 
 func (f Open) encode(b encoder) encoder {
-	flags := 0
-	if f.Nodes {
-		flags = 1
-	}
-	b = b.on(typeOpen, f.Channel).numbers(flags).cid(f.Root).numbers(f.From, f.Leaves, f.Credit, len(f.Stops))
+	b = b.on(typeOpen, f.Channel).flag(f.Nodes).cid(f.Root).numbers(f.From, f.Leaves, f.Credit, len(f.Stops))
 	for _, c := range f.Stops {
 		b = b.cid(c)
 	}
@@ -114,6 +134,13 @@ type encoder []byte
 func (b encoder) on(kind byte, channel uint32) encoder { return append(b, kind).varint(int64(channel)) }
 func (b encoder) varint(n int64) encoder               { return binary.AppendUvarint(b, uint64(n)) }
 func (b encoder) cid(c cid.Cid) encoder                { return append(b.numbers(c.ByteLen()), c.KeyString()...) }
+
+func (b encoder) flag(set bool) encoder {
+	if set {
+		return append(b, 1)
+	}
+	return append(b, 0)
+}
 
 func (b encoder) numbers(list ...int) encoder {
 	for _, n := range list {

@@ -14,6 +14,8 @@
 //	0x13 Got      channel, ranges
 //	0x14 Close    channel
 //	0x15 Resume   channel, number, offset
+//	0x16 Pull     channel, number, tail
+//	0x17 GotTail  channel, number, tail
 //	0x20 Nodes    channel, items to the end of the frame: 2×length, bytes, of a node,
 //	              or 2×count+1 of leaves
 //	0x21 Index    channel, nodes, leaves, pushed
@@ -24,6 +26,8 @@
 //	0x26 End      channel, reason
 //	0x27 Idle
 //	0x28 Part     channel, number, size, offset, bytes to the end of the frame
+//	0x29 HaveTail channel, number, tail
+//	0x2a Slice    channel, number, size, offset, flags (1 more), 32 bytes of state, bytes to the end of the frame
 //	0x30 Offer    root, size
 //	0x31 Ping
 //	0x32 Pong     clock
@@ -35,7 +39,9 @@
 package frame
 
 import (
+	"crypto/sha256"
 	"errors"
+	"sort"
 
 	"github.com/ipfs/go-cid"
 
@@ -45,7 +51,7 @@ import (
 // Protocol is the libp2p protocol ID of streams of frames.
 const Protocol = "/p2pnode/swarm/1"
 
-// Protocol2 is the ID of version 2, which adds Resume and Part.
+// Protocol2 is the ID of version 2, which adds parts and slices of leaves.
 const Protocol2 = "/p2pnode/swarm/2"
 
 // Limits on frames.
@@ -64,36 +70,49 @@ const (
 	ChannelMax = 1<<31 - 1
 )
 
+// SliceUnit is the grid of slices, in bytes. A Slice begins at a multiple of it, and ends at another or with its leaf.
+const SliceUnit = 32 << 10
+
 // Frame types.
 const (
-	typeOpen    = 0x10
-	typeRequest = 0x11
-	typeCancel  = 0x12
-	typeGot     = 0x13
-	typeClose   = 0x14
-	typeResume  = 0x15
-	typeNodes   = 0x20
-	typeIndex   = 0x21
-	typeHave    = 0x22
-	typeBlock   = 0x23
-	typeMiss    = 0x24
-	typeAllow   = 0x25
-	typeEnd     = 0x26
-	typeIdle    = 0x27
-	typePart    = 0x28
-	typeOffer   = 0x30
-	typePing    = 0x31
-	typePong    = 0x32
+	typeOpen     = 0x10
+	typeRequest  = 0x11
+	typeCancel   = 0x12
+	typeGot      = 0x13
+	typeClose    = 0x14
+	typeResume   = 0x15
+	typePull     = 0x16
+	typeGotTail  = 0x17
+	typeNodes    = 0x20
+	typeIndex    = 0x21
+	typeHave     = 0x22
+	typeBlock    = 0x23
+	typeMiss     = 0x24
+	typeAllow    = 0x25
+	typeEnd      = 0x26
+	typeIdle     = 0x27
+	typePart     = 0x28
+	typeHaveTail = 0x29
+	typeSlice    = 0x2a
+	typeOffer    = 0x30
+	typePing     = 0x31
+	typePong     = 0x32
 )
 
 // Frame is one of the types below.
 type Frame interface {
-	// encode appends the frame to b, without its length and without the data of a Block or Part.
+	// encode appends the frame to b, without its length and without the data of a Block, Part or Slice.
 	encode(b encoder) encoder
 }
 
 // Range is Count consecutive leaf numbers, starting at First.
 type Range struct{ First, Count int }
+
+// InRanges reports whether a leaf is in one of the ranges, which ascend as in every frame.
+func InRanges(list []Range, leaf int) bool {
+	k := sort.Search(len(list), func(k int) bool { return list[k].First+list[k].Count > leaf })
+	return k < len(list) && list[k].First <= leaf
+}
 
 // Item is either the bytes of a node, or the number of leaves that come next in the walk.
 type Item struct {
@@ -122,6 +141,16 @@ type (
 	Resume struct {
 		Channel        uint32
 		Number, Offset int
+	}
+	// Pull is a Request for one leaf whose last Tail bytes the sender has. Slices may answer it.
+	Pull struct {
+		Channel      uint32
+		Number, Tail int
+	}
+	// GotTail acknowledges the slices within the last Tail bytes of a leaf.
+	GotTail struct {
+		Channel      uint32
+		Number, Tail int
 	}
 	// Cancel withdraws requests that were not answered yet.
 	Cancel struct {
@@ -166,6 +195,19 @@ type (
 		Number, Size, Offset int
 		Data                 []byte
 	}
+	// HaveTail announces that the sender has verified the last Tail bytes of a leaf.
+	HaveTail struct {
+		Channel      uint32
+		Number, Tail int
+	}
+	// Slice is a Part that can be verified once the bytes after it are.
+	Slice struct {
+		Channel              uint32
+		Number, Size, Offset int
+		More                 bool              // the answer to the Pull goes on
+		State                [sha256.Size]byte // of the leaf's hash at Offset
+		Data                 []byte
+	}
 	// Miss answers requests with no block.
 	Miss struct {
 		Channel uint32
@@ -174,7 +216,7 @@ type (
 	}
 	// Allow says how many bytes may be asked of the sender at a time, on all channels.
 	Allow struct{ Size int }
-	// Idle says that the sender's uplink is free, so a request would be served at once.
+	// Idle says that the sender has time for the requests that it has sent elsewhere.
 	Idle struct{}
 	// End ends the channel.
 	End struct {
@@ -187,6 +229,9 @@ type (
 func (f Block) AsPart() Part {
 	return Part{Channel: f.Channel, Number: f.Number, Size: len(f.Data), Data: f.Data}
 }
+
+// End returns the offset after the slice's last byte.
+func (f Slice) End() int { return f.Offset + len(f.Data) }
 
 // Offer advertises a DAG that the sender has, and that the receiver may want.
 type Offer struct {

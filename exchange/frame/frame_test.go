@@ -86,13 +86,24 @@ func randomFrame(t testing.TB, rng *rand.Rand, kind int) frame.Frame {
 		f := frame.Part{Channel: channel, Number: rng.IntN(1 << 20), Offset: rng.IntN(1 << 20), Data: data()}
 		f.Size = f.Offset + len(f.Data) + rng.IntN(2)
 		return f
+	case 16:
+		return frame.Pull{Channel: channel, Number: rng.IntN(1 << 20), Tail: rng.IntN(block.SizeMax)}
+	case 17:
+		return frame.GotTail{Channel: channel, Number: rng.IntN(1 << 20), Tail: rng.IntN(block.SizeMax)}
+	case 18:
+		return frame.HaveTail{Channel: channel, Number: rng.IntN(1 << 20), Tail: rng.IntN(block.SizeMax)}
+	case 19:
+		f := frame.Slice{Channel: channel, Number: rng.IntN(1 << 20), Offset: rng.IntN(32) * frame.SliceUnit, More: rng.IntN(2) == 0, Data: data()}
+		f.Size = f.End()
+		copy(f.State[:], data())
+		return f
 	case 12:
 		return []frame.Frame{frame.Idle{}, frame.Ping{}, frame.Pong{Clock: rng.Int64N(1 << 40)}}[rng.IntN(3)]
 	}
 	return frame.Offer{Root: c(), Size: rng.Int64N(1 << 50)}
 }
 
-const frameKinds = 16
+const frameKinds = 20
 
 func encodeFrames(t testing.TB, frames ...frame.Frame) []byte {
 	t.Helper()
@@ -113,6 +124,19 @@ func readFrame(r *wire.Reader) (frame.Frame, error) {
 		return nil, err
 	}
 	return frame.Decode(b)
+}
+
+func TestSlicesOffTheGridAreMalformed(t *testing.T) {
+	for name, f := range map[string]frame.Slice{
+		"empty":                {},
+		"begins off the grid":  {Size: 100, Offset: 64, Data: make([]byte, 36)},
+		"ends off the grid":    {Size: 100, Data: make([]byte, 64)},
+		"ends beyond its leaf": {Size: 100, Data: make([]byte, frame.SliceUnit)},
+	} {
+		if _, err := readFrame(wire.NewReader(bytes.NewReader(encodeFrames(t, f)))); !errors.Is(err, frame.ErrMalformed) {
+			t.Errorf("%s: the error is %v, want ErrMalformed", name, err)
+		}
+	}
 }
 
 // TestFrames: what is written is read, frame after frame.

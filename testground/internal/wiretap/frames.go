@@ -15,7 +15,11 @@ func (s *Stream) frame(n, size int) (used int) {
 	f, _ := frame.Decode(s.pending[n : n+head]) // any prefix of a leaf decodes as a leaf
 	_, whole := f.(frame.Block)
 	_, part := f.(frame.Part)
-	if leaf := whole || part; !leaf && size <= partMax {
+	slice, isSlice := frame.DecodeHead(s.pending[n:n+head], size).(frame.Slice)
+	if isSlice {
+		f = slice
+	}
+	if leaf := whole || part || isSlice; !leaf && size <= partMax {
 		if len(s.pending) < n+size {
 			return 0 // until it is all there
 		}
@@ -63,6 +67,14 @@ func frameType(f frame.Frame) (name string, count int64) {
 		return "BLOCK", 1
 	case frame.Part:
 		return "PART", 1
+	case frame.Pull:
+		return "PULL", 1
+	case frame.Slice:
+		return "SLICE", 1
+	case frame.HaveTail:
+		return "HAVE_TAIL", 1
+	case frame.GotTail:
+		return "GOT_TAIL", 1
 	case frame.Miss:
 		return "MISS", sum(f.Ranges)
 	case frame.Allow:
