@@ -331,12 +331,18 @@ func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) {
 		case swarm.ServeNodes:
 			if m := d.members[a.Peer]; m != nil {
 				leaves := d.swarm.Leaves(a.Key)
-				d.beginWrite(ctx, a.Seq, channelID{a.Peer, a.Channel}, func(ctx context.Context) swarm.Served { return x.serveNodes(ctx, m, a, leaves) })
+				d.beginWrite(ctx, a.Seq, write{channel: channelID{a.Peer, a.Channel}}, func(ctx context.Context) swarm.Served { return x.serveNodes(ctx, m, a, leaves) })
 			}
 		case swarm.Serve:
 			if m := d.members[a.Peer]; m != nil {
-				d.beginWrite(ctx, a.Seq, channelID{a.Peer, a.Channel}, func(ctx context.Context) swarm.Served { return x.serveLeaves(ctx, m, a) })
+				d.beginLeaves(ctx, m, a)
 			}
+		case swarm.ServeSlice:
+			if m := d.members[a.Peer]; m != nil {
+				d.beginWrite(ctx, a.Seq, write{channel: channelID{a.Peer, a.Slice.Channel}}, func(ctx context.Context) swarm.Served { return x.serveSlice(ctx, m, a) })
+			}
+		case swarm.Join:
+			d.async(ctx, func() any { return x.join(ctx, a) })
 		case swarm.Deliver:
 			d.deliverAndCancel(ctx, a)
 		case swarm.Settled:

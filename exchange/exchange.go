@@ -28,7 +28,7 @@
 //     exchange/internal/source sets each peer's pipeline depth, timeout and backoff. A silent peer loses its requests
 //     in swarm/deadline.go and swap/stall.go. A slow one loses them in each machine's choose.go: swarm waits until
 //     its cancel is confirmed, and swap asks the next peer at once. estimate.go tells both of each path. A leaf that
-//     has partly arrived continues at its offset (swarm/resume.go).
+//     has partly arrived continues at its offset (swarm/resume.go). A crowd passes on slices of leaves (slices.go).
 //  4. Requests leave through stream.go. For a swarm's peers that speak only bitswap, bitswap_peer.go translates
 //     them; dialect.go adapts to boxo and Helia.
 //  5. At the other end, exchange/internal/upload schedules the replies of both protocols, and flow/congestion.go
@@ -183,6 +183,7 @@ type Exchange struct {
 	offers          offers
 	publicProviders publicProviders
 	changed         changed
+	states          *stateCache
 	idle            sync.Pool    // of *outgoing
 	buffers         recycle.Pool // of inbound messages
 	asked           sync.Map     // the connected peers that were asked for a block over bitswap
@@ -236,6 +237,7 @@ func New(h host.Host, o Options) *Exchange {
 		dials:        semaphore.NewWeighted(int64(o.DialsMax)),
 		gathering:    semaphore.NewWeighted(1),
 		hashes:       make(chan hashJob, block.BatchSize()-1),
+		states:       newStateCache(),
 		missGate:     newMissGate(),
 		wantedHashes: newWantedHashes(),
 		saves:        make(chan struct{}, 1),

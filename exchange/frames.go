@@ -31,6 +31,11 @@ func (r *inStream) takeFrame(ctx context.Context, buf []byte) (blocks bool, err 
 		return false, x.takeIndex(ctx, p, f)
 	case frame.Block:
 		return true, x.takeLeaf(ctx, p, f, r.buffer)
+	case frame.Slice:
+		if err := r.leaves.WaitN(ctx, openLeaves); err != nil { // a few bytes may cost a review of the fetch
+			return false, err
+		}
+		return true, x.takeSlice(ctx, p, f)
 	case frame.Part:
 		if err := r.leaves.WaitN(ctx, openLeaves); err != nil { // a few bytes may cost a copy of a leaf
 			return false, err

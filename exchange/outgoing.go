@@ -3,6 +3,7 @@ package exchange
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -23,10 +24,17 @@ type Copier interface {
 	Copy(dst []byte, c cid.Cid) (_ []byte, ok bool)
 }
 
-// A SendObserver is called before a block of size bytes is written to a peer. The function
+// A SendObserver is called before a block of size bytes, or a slice of one, is written to a peer. The function
 // it returns, unless nil, is called when the write has ended. Neither may block.
 // The inner nodes that the swarm protocol sends ahead of a DAG's leaves are not observed.
 type SendObserver func(to peer.ID, c cid.Cid, size int) (ended func())
+
+func (x *Exchange) observeSend(p peer.ID, c cid.Cid, size int) (ended func()) {
+	if x.o.OnSend == nil {
+		return nil
+	}
+	return x.o.OnSend(p, c, size)
+}
 
 // outgoing holds the blocks of one reply. Their bytes never leave the reply, so the next one reuses the memory.
 type outgoing struct {
@@ -43,8 +51,21 @@ func (x *Exchange) outgoing() *outgoing {
 	return &outgoing{x: x}
 }
 
-// read returns the bytes of a block that is about to be written to p. They are valid until done.
+// read adds a block that is about to be written to p, and returns its bytes. They are valid until done.
 func (o *outgoing) read(ctx context.Context, p peer.ID, c cid.Cid) (data []byte, ok bool) {
+	data, ok = o.load(ctx, p, c)
+	if !ok {
+		return nil, false
+	}
+	if ended := o.x.observeSend(p, c, len(data)); ended != nil {
+		o.ended = append(o.ended, ended)
+	}
+	o.size += len(data)
+	return data, true
+}
+
+// load is read for a block of which only some bytes are written.
+func (o *outgoing) load(ctx context.Context, p peer.ID, c cid.Cid) (data []byte, ok bool) {
 	x := o.x
 	if !x.mayServe(p, c) { // the permission may have ended since the machine checked it
 		return nil, false
@@ -63,12 +84,6 @@ func (o *outgoing) read(ctx context.Context, p peer.ID, c cid.Cid) (data []byte,
 		}
 		data = b.RawData()
 	}
-	if x.o.OnSend != nil {
-		if ended := x.o.OnSend(p, c, len(data)); ended != nil {
-			o.ended = append(o.ended, ended)
-		}
-	}
-	o.size += len(data)
 	return data, true
 }
 
@@ -120,10 +135,10 @@ func (x *Exchange) serve(ctx context.Context, r *remote, a swap.Serve) swap.Serv
 	return e
 }
 
-// serveLeaves writes leaves to a member.
-func (x *Exchange) serveLeaves(ctx context.Context, m *member, a swarm.Serve) swarm.Served {
+// serveLeaves writes leaves to a member, except those that are cancelled before their turn.
+func (x *Exchange) serveLeaves(ctx context.Context, m *member, a swarm.Serve, cancelled []atomic.Bool) swarm.Served {
 	e := swarm.Served{Peer: a.Peer, Seq: a.Seq}
-	var frames []frame.Frame
+	frames, sizes := make([]frame.Frame, len(a.Cids)), make([]int, len(a.Cids))
 	out := x.outgoing()
 	defer out.done()
 	for i, c := range a.Cids {
@@ -131,17 +146,38 @@ func (x *Exchange) serveLeaves(ctx context.Context, m *member, a swarm.Serve) sw
 		switch number, offset := a.Numbers[i], a.Offsets[i]; {
 		case !ok || offset > len(data):
 			e.Missing = append(e.Missing, number)
+			continue
 		case offset == 0:
-			frames = append(frames, frame.Block{Channel: a.Channel, Number: number, Data: data})
+			frames[i] = frame.Block{Channel: a.Channel, Number: number, Data: data}
 		default:
-			frames = append(frames, frame.Part{Channel: a.Channel, Number: number, Size: len(data), Offset: offset, Data: data[offset:]})
-			out.size -= offset
+			frames[i] = frame.Part{Channel: a.Channel, Number: number, Size: len(data), Offset: offset, Data: data[offset:]}
+		}
+		sizes[i] = len(data) - a.Offsets[i]
+		e.Size += sizes[i]
+	}
+	if len(e.Missing) == len(a.Cids) {
+		return e
+	}
+
+	// A write may begin again on another stream, so a skipped frame is removed for good.
+	wanted := func(yield func(frame.Frame) bool) {
+		for i, f := range frames {
+			switch {
+			case f == nil:
+			case cancelled[i].Load():
+				frames[i] = nil
+				e.Size -= sizes[i]
+				e.Skipped = append(e.Skipped, a.Numbers[i])
+			case !yield(f):
+				return
+			}
 		}
 	}
-	if len(frames) > 0 {
-		err := x.writeData(ctx, m, out.size, func(s *outStream) error { return s.sendFrames(ctx, out.size, frames...) })
-		e.Size, e.Failed = out.size, err != nil
-	}
+	err := x.writeData(ctx, m, e.Size, func(s *outStream) error {
+		_, err := s.send(ctx, e.Size, func() error { return s.frames.WriteSeq(wanted) })
+		return err
+	})
+	e.Failed = err != nil
 	return e
 }
 

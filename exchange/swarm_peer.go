@@ -119,6 +119,8 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 	switch f := f.(type) {
 	case frame.Close:
 		d.stopWrites(channelID{p, f.Channel})
+	case frame.Cancel:
+		d.skipLeaves(channelID{p, f.Channel}, f.Ranges)
 	case frame.End:
 		d.x.closeChannel(channelID{p, f.Channel})
 	case frame.Open, frame.Have:
@@ -195,29 +197,4 @@ func (x *Exchange) writeControl(ctx context.Context, m *member, frames ...frame.
 		x.post(ctx, func(ctx context.Context, d *driver) { d.restartMember(ctx, m) })
 	}
 	return err
-}
-
-// write is a reply to a member that is being written.
-type write struct {
-	channel channelID // of the member
-	stop    context.CancelFunc
-}
-
-// beginWrite runs serve outside the loop, with a context that ends if the peer closes its channel.
-func (d *driver) beginWrite(ctx context.Context, seq uint64, channel channelID, serve func(context.Context) swarm.Served) {
-	writing, stop := context.WithCancel(ctx)
-	d.writes[seq] = write{channel, stop}
-	d.async(ctx, func() any {
-		defer stop()
-		return serve(writing)
-	})
-}
-
-// stopWrites ends the replies on a closed channel, which would occupy a slow line for minutes.
-func (d *driver) stopWrites(channel channelID) {
-	for _, w := range d.writes {
-		if w.channel == channel {
-			w.stop()
-		}
-	}
 }

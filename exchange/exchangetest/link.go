@@ -52,7 +52,8 @@ type conn struct {
 // piece is a part of a message.
 type piece struct {
 	size    int
-	control bool // on a stream without blocks
+	control bool   // on a stream without blocks
+	channel uint32 // of a swarm's reply
 	arrive  func()
 	sent    func(ok bool) // nil once it was called, and for all but a last piece
 }
@@ -60,7 +61,8 @@ type piece struct {
 // message is something to write. partly is called for each piece but the last; it and sent may be nil.
 type message struct {
 	size    int
-	control bool // on a stream without blocks
+	control bool   // on a stream without blocks
+	channel uint32 // of a swarm's reply
 	partly  func(size, left int)
 	arrive  func()
 	sent    func(ok bool)
@@ -83,13 +85,13 @@ func (c *conn) write(m message) {
 	var pieces []*piece
 	for size := n.PieceSize; size > 0 && left > size; left -= size {
 		rest := left - size
-		pieces = append(pieces, &piece{size: size, control: m.control, arrive: func() {
+		pieces = append(pieces, &piece{size: size, control: m.control, channel: m.channel, arrive: func() {
 			if m.partly != nil {
 				m.partly(size, rest)
 			}
 		}})
 	}
-	c.enqueue(append(pieces, &piece{size: left, control: m.control, arrive: m.arrive, sent: m.sent})...)
+	c.enqueue(append(pieces, &piece{size: left, control: m.control, channel: m.channel, arrive: m.arrive, sent: m.sent})...)
 	c.offer()
 	c.buffer()
 	n.pump()
@@ -128,6 +130,20 @@ func (c *conn) buffer() {
 		}
 		c.report(p, true)
 	}
+}
+
+// stopWrites fails the replies on a channel, except for the bytes that are in the socket.
+func (c *conn) stopWrites(channel uint32) {
+	room := c.from.SocketSize
+	c.queue = slices.DeleteFunc(c.queue, func(p *piece) bool {
+		room -= p.size
+		if room >= 0 || p.channel != channel {
+			return false
+		}
+		c.report(p, false)
+		return true
+	})
+	c.buffer()
 }
 
 func (c *conn) report(p *piece, ok bool) {

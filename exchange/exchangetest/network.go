@@ -22,6 +22,8 @@ import (
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/midstate"
 )
 
 // momentMax is how many events may happen before time must advance.
@@ -57,9 +59,10 @@ type Network struct {
 	err       error
 	byID      map[peer.ID]*Node
 	files     map[cid.Cid]*File
-	blocks    uint64 // made so far
-	cut       *cut   // nil while the network is whole
-	record    []byte // a buffer for Trace
+	states    map[cid.Cid][]midstate.State // of the leaves that were sliced
+	blocks    uint64                       // made so far
+	cut       *cut                         // nil while the network is whole
+	record    []byte                       // a buffer for Trace
 }
 
 // Tally sums the activity of all nodes, across restarts.
@@ -80,7 +83,7 @@ func New(seed uint64) *Network {
 		Latency:   func(a, b *Node) time.Duration { return (a.RTT + b.RTT) / 4 },
 		KeepAlive: 30 * time.Second, SearchTime: time.Second, CheckEvery: 1,
 		Providers: make(map[cid.Cid][]*Node), Rand: rand.New(rand.NewPCG(seed, 7)),
-		seed: seed, byID: make(map[peer.ID]*Node), files: make(map[cid.Cid]*File),
+		seed: seed, byID: make(map[peer.ID]*Node), files: make(map[cid.Cid]*File), states: make(map[cid.Cid][]midstate.State),
 	}
 }
 

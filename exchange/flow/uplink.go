@@ -59,6 +59,7 @@ type Uplink struct {
 
 	inFlight  []*Reply  // unacknowledged replies, oldest first
 	out       int       // their bytes, without the detached ones
+	slicing   bool      // the latest reply was a slice
 	size      int       // bytes of the latest reply; the next is assumed to be as large
 	free      time.Time // when the link is expected to have sent them all
 	inTransit int       // the part of out that had probably left the link at the last acknowledgement
@@ -79,7 +80,8 @@ type Uplink struct {
 type Reply struct {
 	size  int
 	begun time.Time
-	alone bool // no other reply was in flight when it began
+	rtt   time.Duration // of a slice's path
+	alone bool          // no other reply was in flight when it began
 
 	detached bool // see Uplink.Detach
 
@@ -106,7 +108,7 @@ func (u *Uplink) Begin(now time.Time, size int) *Reply {
 	r := &Reply{size: size, begun: now, alone: alone, arrived: u.arrived, last: u.last, before: u.begun}
 	u.inFlight = append(u.inFlight, r)
 	u.out += size
-	u.size = size
+	u.size, u.slicing = size, false
 	u.queue(r)
 	return r
 }
@@ -161,7 +163,7 @@ func (u *Uplink) Arrived(now time.Time, r *Reply, rtt time.Duration, waiting boo
 		u.queue(o)
 	}
 	u.inTransit = int(min(float64(u.out), u.Rate()*gone.Seconds()))
-	u.adjustDepth(now, r.size, rate, waiting)
+	u.adjustDepth(now, r.size, rate, waiting && !u.slicing)
 }
 
 // measure returns the current rate, or 0 if it cannot be measured. Acknowledgements arrive unevenly, so a sample
@@ -223,6 +225,8 @@ func (u *Uplink) IsFull() bool {
 	switch {
 	case u.out == 0:
 		return false
+	case u.slicing:
+		return !u.withinBudget()
 	case u.Rate() == 0:
 		return true // one reply at a time, until a rate is known
 	}
@@ -235,7 +239,7 @@ func (u *Uplink) Ready(now time.Time) time.Time {
 	switch {
 	case u.IsFull():
 		return time.Time{}
-	case u.Rate() == 0:
+	case u.slicing || u.Rate() == 0:
 		return now
 	}
 	// A reply overlaps the previous one even at depth 1: an idle connection is in slow start again, and would leave
@@ -250,9 +254,6 @@ func (u *Uplink) Ready(now time.Time) time.Time {
 	}
 	return at
 }
-
-// Free is when the link has sent all that has begun.
-func (u *Uplink) Free() time.Time { return u.free }
 
 // adjustDepth runs trials and adapts the depth between them. rate is the current one, or 0 if it was not measured.
 func (u *Uplink) adjustDepth(now time.Time, size int, rate float64, waiting bool) {

@@ -154,7 +154,7 @@ func New(o Options) *Machine {
 		unanswered: recent{until: make(map[cid.Cid]time.Time)},
 		uploads:    o.Uploads,
 	}
-	m.uploads.Attach(upload.Bitswap, &m.alarms, m.rng)
+	m.uploads.Attach(upload.Bitswap, &m.alarms)
 	return m
 }
 

@@ -37,7 +37,8 @@ func (m *Machine) handleOpen(r *remote, f frame.Open) bool {
 		m.forgetTheirs(l)
 		l = m.link(r, d)
 	}
-	l.theirs = inChannel{number: f.Channel, state: channelOpening, open: f, cause: cause}
+	l.theirs = inChannel{number: f.Channel, state: channelOpening, open: f, cause: cause, ending: make(map[int]bool)}
+	m.forgetRefusal(l) // a peer that did not know the DAG now fetches it too
 
 	// The answer needs the DAG's leaves. Without them, ask the store, unless our own fetch is still seeking the nodes.
 	switch {
@@ -93,7 +94,9 @@ func (m *Machine) admit(l *link) {
 	for part := range slices.Chunk(list, frame.RangesMax) {
 		m.send(l.r, frame.Have{Channel: f.Channel, Ranges: part})
 	}
-	m.uploads.Rotate()
+	m.announceTails(l)
+	m.touch(d)
+	m.uploads.Review()
 	if early := l.theirs.early; early != nil && !m.handleRequest(l, early, 0) {
 		m.do(Report{Peer: l.r.id, Fault: fault.ExchangeFrame})
 	}

@@ -114,11 +114,19 @@ func (m *Machine) inviteReopen(r *remote, e Checked) {
 // reopenIfInvited opens a DAG again if a Have is for a channel that the peer has refused.
 func (m *Machine) reopenIfInvited(r *remote, channel uint32) {
 	l := find(r.links, func(l *link) bool { return l.mine.refused != 0 && l.mine.refused == channel })
-	if l != nil && l.reopens < reopensMax {
-		l.reopens++
-		l.mine.refused, l.mine.reopenAt = 0, m.now
+	if l != nil && m.forgetRefusal(l) {
 		m.seek(l.d)
 	}
+}
+
+// forgetRefusal lets our channel be opened again at once if the peer has ended it as unknown, and reports whether it did.
+func (m *Machine) forgetRefusal(l *link) bool {
+	if l.mine.refused == 0 || l.reopens == reopensMax {
+		return false
+	}
+	l.reopens++
+	l.mine.refused, l.mine.reopenAt = 0, m.now
+	return true
 }
 
 // shown returns the stored leaves that the peer may see.
@@ -187,6 +195,8 @@ func (m *Machine) restrict(e Restrict) {
 // reconsiderFetch applies a change of the sessions that fetch a DAG, or of their restrictions.
 func (m *Machine) reconsiderFetch(d *dag) {
 	d.fetch.unmixed = true // the earlier senders and the later ones may belong to different audiences
+	d.fetch.slicing = false
+	m.closeTails(d)
 	for _, l := range slices.Clone(d.links) {
 		m.reconsiderLink(l)
 	}
@@ -231,7 +241,7 @@ func (m *Machine) reconsiderLink(l *link) {
 	}
 	before := l.hidden
 	m.updateHidden(l)
-	m.miss(l, frame.MissGone, l.queue.Remove(func(i int) bool { return !l.shows(i) }))
+	m.miss(l, frame.MissGone, l.queue.Remove(func(i int) bool { return m.shownTail(l, i) == 0 }))
 	var fresh []int
 	for w, word := range before {
 		for i := range inWord(w, word) {

@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"slices"
+	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
@@ -11,8 +12,11 @@ import (
 type ask struct {
 	source.Ask
 	leaf      int
-	successor *link // to be asked once this peer has confirmed the cancel
-	revived   bool  // it had lapsed, and was not sent again
+	successor *link         // to be asked once this peer has confirmed the cancel
+	pulls     bool          // it is a Pull; Since is then the time of the latest slice
+	slices    int           // that have come for it
+	gap       time.Duration // the recent time between them
+	revived   bool          // it had lapsed, and was not sent again
 }
 
 // ask asks the peer for a leaf, or expects it again if the peer still owes it.
@@ -26,6 +30,11 @@ func (m *Machine) ask(l *link, i int) {
 		}
 	}
 	a := &ask{Ask: source.Ask{Size: f.leafSize, Since: m.now}, leaf: i}
+	a.pulls = m.mayPull(l, i)
+	if a.pulls {
+		m.openTail(l.d, i)
+		m.watchPulls(f)
+	}
 	f.busy.add(i)
 	m.turns++
 	l.d.turn = m.turns
@@ -64,6 +73,15 @@ func (m *Machine) cancelAll(l *link) {
 	}
 }
 
+// cancelWaiting cancels the requests to a peer that have not begun to arrive.
+func (m *Machine) cancelWaiting(l *link) {
+	for k, a := range slices.Clone(l.asks) {
+		if k > 0 || l.r.src.Partial == 0 {
+			m.cancel(l, a)
+		}
+	}
+}
+
 // answered ends an ask.
 func (m *Machine) answered(l *link, a *ask) {
 	if k := slices.Index(l.asks, a); k >= 0 {
@@ -96,7 +114,11 @@ func (m *Machine) takeBack(l *link, a *ask) {
 		return
 	}
 	d.fetch.busy.remove(a.leaf)
-	if successor != nil && successor.hasRoom() && successor.has.has(a.leaf) {
+	isOwed := slices.ContainsFunc(d.links, func(o *link) bool { return o.lapsed[a.leaf] })
+	if d.tailLen(a.leaf) == 0 && !isOwed {
+		m.closeTail(d, a.leaf)
+	}
+	if successor != nil && successor.hasRoom() && m.offers(successor, a.leaf) {
 		m.ask(successor, a.leaf)
 	}
 	m.touch(d)
@@ -110,6 +132,7 @@ func (d *dag) askedOf(i int) int {
 // takeBackAll ends all requests to the peer, whose answers will not come.
 func (m *Machine) takeBackAll(l *link) {
 	clear(l.lapsed)
+	l.unproven = nil
 	l.asking = l.asking[:0]
 	for _, a := range slices.Clone(l.asks) {
 		m.takeBack(l, a)

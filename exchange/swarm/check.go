@@ -8,11 +8,19 @@ import (
 // Invariants returns an error if an invariant of the package is broken. It is slow, and meant
 // for tests.
 func (m *Machine) Invariants() error {
+	tails := 0
 	for _, d := range m.dags {
+		if d.fetch != nil {
+			tails += len(d.fetch.tails)
+		}
 		if err := m.checkDAG(d); err != nil {
 			return fmt.Errorf("DAG %s: %w", d.key.Root, err)
 		}
 	}
+	if tails != m.tails || tails > tailsMax {
+		return fmt.Errorf("6: there are %d tails, %d are accounted for", tails, m.tails)
+	}
+
 	for _, r := range m.order {
 		if err := r.check(); err != nil {
 			return fmt.Errorf("peer %s: %w", r.id, err)

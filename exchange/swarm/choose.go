@@ -28,8 +28,6 @@ const (
 	stealsMax = 4 // at a time for one peer
 	// endgameLeaves is how few leaves must be left before a duplicate is risked for a modest gain.
 	endgameLeaves = 2
-	// idleTime is how long a peer's Idle is believed.
-	idleTime = 300 * time.Millisecond
 )
 
 // nearest lists the peers that are not stalled, by faults, then preferred ones first, then by round trip.
@@ -58,12 +56,20 @@ func (l *link) cost(n int) time.Duration {
 	return l.r.src.Finish(n*l.d.fetch.leafSize) + l.r.record.silence
 }
 
+// nextCost is the cost of one more leaf, or of its first slice. An idle connection needs two round trips for that.
+func (m *Machine) nextCost(l *link) time.Duration {
+	if l.isPulled() {
+		return 2*l.r.rtt() + m.pullDelay(l)
+	}
+	return l.cost(1)
+}
+
 // fill requests as many leaves as windows and allowances permit.
 func (m *Machine) fill(d *dag) {
 	if d.fetch == nil || d.state != dagKnown {
 		return
 	}
-	m.reviewPause(d)
+	m.reviewSlicing(d)
 	for l, leaf := m.choose(d); l != nil; l, leaf = m.choose(d) {
 		m.ask(l, leaf)
 	}
@@ -92,7 +98,7 @@ func (m *Machine) askEarly(d *dag) {
 }
 
 // choose returns the cheapest peer that has room and a free leaf, or nil. A peer that would delay
-// the end of the fetch is passed over if a cheaper one has the leaf, even a busy one.
+// the end of the fetch, or repeat slices, is passed over if a cheaper one has the leaf, even a busy one.
 func (m *Machine) choose(d *dag) (best *link, leaf int) {
 	timeLeft, limited := d.timeLeft(), m.isLimited(d)
 	for _, l := range d.links {
@@ -100,11 +106,17 @@ func (m *Machine) choose(d *dag) (best *link, leaf int) {
 			continue
 		}
 		overLimit := limited && !l.r.src.Near
-		costlier := best != nil && l.cost(1) >= best.cost(1)
+		costlier := best != nil && m.nextCost(l) >= m.nextCost(best)
 		if overLimit || costlier || m.awaitsTrial(l) {
 			continue
 		}
-		if i := m.nextLeaf(l); i >= 0 && (l.cost(1) <= timeLeft || !m.cheaperElsewhere(l, i)) {
+		i := m.nextLeaf(l)
+		if i < 0 {
+			continue
+		}
+		repeatsTail := !l.r.resumes && d.tailLen(i) > 0
+		isPoor := repeatsTail || m.nextCost(l) > timeLeft
+		if !isPoor || !m.cheaperElsewhere(l, i) {
 			best, leaf = l, i
 		}
 	}
@@ -113,7 +125,7 @@ func (m *Machine) choose(d *dag) (best *link, leaf int) {
 
 func (m *Machine) cheaperElsewhere(l *link, i int) bool {
 	return slices.ContainsFunc(l.d.links, func(o *link) bool {
-		return o != l && o.serves() && o.offers(m.now, i) && o.cost(1) < l.cost(1)
+		return o != l && o.serves() && m.offers(o, i) && m.nextCost(o) < m.nextCost(l)
 	})
 }
 
@@ -137,14 +149,16 @@ func (l *link) serves() bool {
 }
 
 // hasAny reports whether the peer has one of a set of needed leaves.
-func (l *link) hasAny(set leaves) bool { return l.has[l.d.fetch.done:].overlaps(set[l.d.fetch.done:]) }
+func (l *link) hasAny(set leaves) bool {
+	return l.hasSome[l.d.fetch.done:].overlaps(set[l.d.fetch.done:])
+}
 
 // yields reports whether the peer is reserved for another DAG, which is being read.
 func (l *link) yields() bool { return !l.d.fetch.isRead() && l.r.feedsReader() }
 
 // hasRoom reports whether the peer can be asked for another leaf now.
 func (l *link) hasRoom() bool {
-	if !l.serves() || l.yields() || l.isPaused() {
+	if !l.serves() || l.yields() {
 		return false
 	}
 
@@ -169,6 +183,8 @@ func (l *link) hasRoom() bool {
 
 	// A few leaves always fit, however small the window is.
 	switch {
+	case l.isPulled():
+		return asked-count(l.asks, l.isParked) < source.DepthMin || pending < window.Size
 	case r.bitswap:
 		return asked < depthBitswap || pending < window.Size
 	case alone:
@@ -221,6 +237,9 @@ func (m *Machine) atLimit() bool {
 // steal moves requests from busy peers to those with room. The new peer is asked once the old one
 // has confirmed the cancel, so nothing arrives twice, except a slow leaf in the endgame.
 func (m *Machine) steal(d *dag) {
+	if !slices.ContainsFunc(d.links, (*link).owesWholeLeaves) {
+		return
+	}
 	usual, _ := d.usualLeafTime()
 	anyProven := usual > 0
 
@@ -249,13 +268,15 @@ func (m *Machine) steal(d *dag) {
 		}
 		c.ask.successor = to
 		to.steals++
-		to.r.grant.idleUntil = m.now
 		m.cancel(c.from, c.ask)
 	}
 }
 
-// maySteal reports whether the peer may take over a request. Among proven peers a new one may only
-// if it is idle and most leaves are still to come, which leaves time to recover, or if a peer crawls.
+func (l *link) owesWholeLeaves() bool {
+	return slices.ContainsFunc(l.asks, func(a *ask) bool { return !a.pulls })
+}
+
+// maySteal reports whether the peer may take over a request. Among proven peers a new one may only if a peer crawls.
 func (m *Machine) maySteal(l *link, anyProven bool) bool {
 	if l.steals == stealsMax || !l.hasRoom() || m.awaitsTrial(l) {
 		return false
@@ -263,10 +284,7 @@ func (m *Machine) maySteal(l *link, anyProven bool) bool {
 	if !l.r.src.Near && m.atLimit() {
 		return false
 	}
-	if l.r.src.State() == source.Proven || !anyProven || slices.ContainsFunc(l.d.links, (*link).crawls) {
-		return true
-	}
-	return m.isIdle(l.r) && 2*l.d.have.count() < len(l.d.leaves)
+	return l.r.src.State() == source.Proven || !anyProven || slices.ContainsFunc(l.d.links, (*link).crawls)
 }
 
 // candidate is a request that might be stolen.
@@ -309,14 +327,13 @@ func (c candidate) threshold(cost time.Duration) time.Duration {
 // slowestAsk returns the request that will be answered last, among those worth moving to a peer.
 func (m *Machine) slowestAsk(to *link) (slowest candidate, ok bool) {
 	endgame := to.d.fetch.allAsked()
-	idle := m.isIdle(to.r)
 	cost := m.stealCost(to)
 	var longest time.Duration
 	for _, from := range to.d.links {
 		if from == to {
 			continue
 		}
-		if !endgame && !idle && slices.ContainsFunc(from.asks, (*ask).IsCancelled) {
+		if !endgame && slices.ContainsFunc(from.asks, (*ask).IsCancelled) {
 			continue // normally one steal from a peer at a time
 		}
 		c := candidate{from: from, ahead: -from.r.src.Partial}
@@ -336,7 +353,7 @@ func (m *Machine) slowestAsk(to *link) (slowest candidate, ok bool) {
 func (m *Machine) mayMove(c candidate, to *link, endgame bool) bool {
 	a := c.ask
 	switch {
-	case !to.offers(m.now, a.leaf) || !to.d.fetch.need.has(a.leaf):
+	case a.pulls || !m.offers(to, a.leaf) || !to.d.fetch.need.has(a.leaf):
 		return false
 	case c.begun() && c.from.r.crawl.periods > 0 && !c.from.crawls():
 		return false // see truceTime
@@ -344,38 +361,11 @@ func (m *Machine) mayMove(c candidate, to *link, endgame bool) bool {
 		return false // it has crawled too
 	case c.begun() && (!endgame || to.d.askedOf(a.leaf) > 1):
 		return false
-	case m.isIdle(to.r):
-		return a.successor == nil
 	}
 	return m.now.Sub(a.Since) >= c.from.r.rtt()+source.SavingMin // or it may have been sent at once
 }
 
 // stealCost estimates how long the peer would take for one more stolen leaf, the cancel included.
 func (m *Machine) stealCost(l *link) time.Duration {
-	r, n := l.r, l.steals+1
-	cost := l.cost(n)
-	if m.isIdle(r) { // it would send at full speed
-		if rate := cmp.Or(r.timing.rate, l.d.medianRate(), r.src.Window.Rate); rate > 0 {
-			cost = min(cost, r.rtt()+time.Duration(float64(n*l.d.fetch.leafSize)/rate*float64(time.Second)))
-		}
-	}
-	return cost + r.rtt() + source.SavingMin
-}
-
-// isIdle reports whether the peer has just sent Idle and owes at most the leaf it is sending.
-func (m *Machine) isIdle(r *remote) bool { return r.asked <= 1 && m.now.Before(r.grant.idleUntil) }
-
-// medianRate returns the median of the peers' rates within a leaf, or 0 if none is known.
-func (d *dag) medianRate() float64 {
-	var rates []float64
-	for _, l := range d.links {
-		if l.r.timing.rate > 0 {
-			rates = append(rates, l.r.timing.rate)
-		}
-	}
-	if len(rates) == 0 {
-		return 0
-	}
-	slices.Sort(rates)
-	return rates[len(rates)/2]
+	return l.cost(l.steals+1) + l.r.rtt() + source.SavingMin
 }

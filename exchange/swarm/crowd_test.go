@@ -25,7 +25,9 @@ type crowd struct {
 
 // flashCrowd has n peers fetch what one has; degree 0 connects all with all.
 func flashCrowd(t testing.TB, seed uint64, n, leaves, size, degree int, up float64) crowd {
-	return newSim(t, seed, leaves, size).flashCrowd(n, degree, up)
+	s := newSim(t, seed, leaves, size)
+	s.CheckEvery *= n // a check looks at every peer, and each slice is a step of many
+	return s.flashCrowd(n, degree, up)
 }
 
 func (s *sim) flashCrowd(n, degree int, up float64) crowd {
@@ -71,14 +73,14 @@ func (s *sim) flashCrowd(n, degree int, up float64) crowd {
 	dups, frames := int64(0), 0
 	for _, o := range all {
 		times = append(times, o.done.Sub(began).Seconds())
-		dups += o.Swarm.Stats().DupLeaves
+		dups += o.Swarm.Stats().DupBytes
 		frames += o.frames
 	}
 	slices.Sort(times)
 	file := float64(leaves * size)
 	bound := math.Max(file/up, float64(n)*file/(up*float64(n+1)))
 	c.worst, c.median = times[n-1]/bound, times[n/2]/bound
-	c.dup, c.copies = float64(dups)/float64(n*leaves), float64(origin.Sent)/file
+	c.dup, c.copies = float64(dups)/float64(n)/file, float64(origin.Sent)/file
 	c.frames = float64(frames) / float64(n*leaves)
 	return c
 }
@@ -164,6 +166,7 @@ func TestRiders(t *testing.T) {
 	testbed.Long(t)
 	last := func(seed uint64, riders int) (worst time.Duration) {
 		s := newSim(t, seed, 32, 256<<10)
+		s.CheckEvery *= 16 // as in flashCrowd
 		s.node(50*ms, 10*mbit).fillUp()
 		var givers []*node
 		for k := range 12 + riders {

@@ -168,7 +168,7 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 	// Apply the peers' early announcements, and answer their Opens. Only now can the permission for every node be
 	// checked. A refusal may remove its link, hence the copy.
 	for _, l := range slices.Clone(d.links) {
-		l.has = newLeaves(n)
+		l.has, l.hasSome = newLeaves(n), newLeaves(n)
 		m.addLeaves(l, l.early)
 		l.early = nil
 		if l.theirs.isPending() && !m.refuseIfForbidden(l) {
@@ -242,6 +242,7 @@ func (m *Machine) held(blocks []Sized) {
 				d.markStored(i, b.Size)
 				fresh = append(fresh, i)
 				m.markFetched(d, i)
+				m.closeTail(d, i)
 			}
 		}
 		if len(fresh) > 0 {
@@ -274,7 +275,6 @@ func (m *Machine) announceTo(l *link, list []frame.Range) {
 	}
 	for part := range slices.Chunk(list, frame.RangesMax) {
 		m.send(l.r, frame.Have{Channel: l.theirs.number, Ranges: part})
-		l.r.up.RenewInvites()
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 	"github.com/p2pnode/p2pnode/exchange/internal/partial"
+	"github.com/p2pnode/p2pnode/exchange/internal/tail"
+	"github.com/p2pnode/p2pnode/internal/base/midstate"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
@@ -114,6 +116,11 @@ type (
 		Offset  int  // bytes of it that had come earlier
 		Mixed   bool // some of those came from another peer
 	}
+	// Slice is a slice that has arrived. The driver has hashed it, and the machine checks it.
+	Slice struct {
+		Peer peer.ID
+		tail.Slice
+	}
 	// Corrupt is a leaf whose bytes do not match its CID.
 	Corrupt struct {
 		Peer    peer.ID
@@ -132,12 +139,13 @@ type (
 	// Sent ends a Send. A failed Send is reported as PeerDown instead, since neither side then knows which frames
 	// the other has received.
 	Sent struct{ Peer peer.ID }
-	// Served ends a ServeNodes or Serve. Missing are leaves that the store turned out not to have.
+	// Served ends a ServeNodes, Serve or ServeSlice. Missing are leaves that the store turned out not to have.
 	Served struct {
 		Peer    peer.ID
 		Seq     uint64
 		Size    int // bytes of blocks written
 		Missing []int
+		Skipped []int // leaves that were cancelled during the write
 		Failed  bool
 	}
 )
@@ -190,6 +198,12 @@ type (
 		Missing cid.Cid
 		Begun   bool // the store has the first leaf, though it lacks a node
 	}
+	// Joined ends a Join. Block is zero if the leaf has failed its hash after all.
+	Joined struct {
+		Key    Key
+		Number int
+		Block  block.Block
+	}
 	// Wake means that the time returned by Next has come.
 	Wake struct{}
 )
@@ -204,6 +218,8 @@ func (e Receiving) apply(m *Machine)  { machine.From(m.peers[e.Peer], e, m.recei
 func (e Walked) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.walked) }
 func (e Indexed) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.indexed) }
 func (e Surplus) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.surplus) }
+func (e Slice) apply(m *Machine)      { machine.From(m.peers[e.Peer], e, m.slice) }
+func (e Joined) apply(m *Machine)     { m.joined(e) }
 func (e Sent) apply(m *Machine)       { machine.From(m.peers[e.Peer], e, m.sent) }
 func (e Served) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.served) }
 func (e Fetch) apply(m *Machine)      { m.fetch(e) }
@@ -271,6 +287,22 @@ type (
 		Offsets []int // the first byte to send of each
 		Cids    []cid.Cid
 	}
+	// ServeSlice writes a slice to a peer. If it lacks its Data and State, the store has the leaf. Served follows.
+	ServeSlice struct {
+		Peer  peer.ID
+		Seq   uint64
+		Cid   cid.Cid
+		Slice frame.Slice
+		End   int // of the slice
+	}
+	// Join makes a block of a leaf whose slices are all verified. Joined follows.
+	Join struct {
+		Key    Key
+		Number int
+		Cid    cid.Cid
+		Data   []byte
+		States []midstate.State // which later slices of the leaf need
+	}
 	// Settled says that Claim's answers for these fetches are decided, or have changed.
 	Settled struct{ IDs []uint64 }
 	// Lack says that no peer of the machine has these blocks of a fetch, in the order of their
@@ -304,6 +336,8 @@ func (Load) action()       {}
 func (Check) action()      {}
 func (ServeNodes) action() {}
 func (Serve) action()      {}
+func (ServeSlice) action() {}
+func (Join) action()       {}
 func (Settled) action()    {}
 func (Lack) action()       {}
 func (Deliver) action()    {}

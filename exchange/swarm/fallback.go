@@ -121,7 +121,7 @@ func (m *Machine) unoffered(d *dag) iter.Seq[int] {
 		f, expected := d.fetch, d.expected()
 		for w := range f.need {
 			for i := range inWord(w, f.need[w]&^expected[w]&^f.shortage.handedOver[w]) {
-				if !m.isOffered(d, i) && !yield(i) {
+				if !m.isOffered(d, i) && !f.tails[i].isComplete() && !yield(i) {
 					return
 				}
 			}

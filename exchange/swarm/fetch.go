@@ -9,7 +9,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
-	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/internal/partial"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
@@ -23,29 +22,33 @@ type fetch struct {
 	providers []peer.ID                     // said to have the DAG, connected or not
 	may       map[uint64]func(peer.ID) bool // of those ids that are restricted
 
-	need       leaves // not here yet
-	left       int    // how many those are
-	done       int    // leading words of need that are empty, which scans skip
-	busy       leaves // needed and requested
-	hurried    leaves // ever named in a Hurry
-	urgent     []wait // awaited by a reader now, sorted by leaf
-	leafSize   int    // estimated bytes
-	downlink   flow.Downlink
+	need       leaves    // not here yet
+	left       int       // how many those are
+	done       int       // leading words of need that are empty, which scans skip
+	busy       leaves    // needed and requested
+	hurried    leaves    // ever named in a Hurry
+	urgent     []wait    // awaited by a reader now, sorted by leaf
+	leafSize   int       // estimated bytes
 	eager      bool      // see Fetch
 	truceUntil time.Time // see truceTime
-	paused     bool      // see pause.go
 
 	seq      uint64                   // names it in Machine.parts
-	unmixed  bool                     // each peer continues only its own bytes
+	unmixed  bool                     // each peer continues only its own bytes, and no leaf is pulled
 	disputed map[int]partial.Evidence // corrupt leaves of several senders; the first sets unmixed
 	sender   peer.ID                  // of the latest bytes
 	sentAt   time.Time
 
-	began    time.Time
-	verdict  verdict
-	settle   alarm.Alarm
-	review   alarm.Alarm // see source.ReviewTime and pauseReview
-	shortage shortage
+	slicing   bool            // see reviewSlicing
+	hasSliced bool            // slicing has been true
+	sliceGap  time.Duration   // the usual time between two slices of a pull
+	tails     map[int]*pulled // by leaf
+
+	began      time.Time
+	verdict    verdict
+	pullReview alarm.Alarm
+	settle     alarm.Alarm
+	review     alarm.Alarm // see source.ReviewTime
+	shortage   shortage
 }
 
 // wait is a leaf that a reader awaits.
@@ -81,10 +84,12 @@ func (m *Machine) fetch(e Fetch) {
 	m.fetches[e.ID] = d
 	if d.fetch == nil {
 		d.fetch = &fetch{reads: make(map[uint64]int), may: make(map[uint64]func(peer.ID) bool), leafSize: source.SizeUnknown, began: m.now}
+		d.fetch.tails = make(map[int]*pulled)
 		d.fetch.outsider = m.o.Outsider
 		d.fetch.seq, d.fetch.disputed = d.seq, make(map[int]partial.Evidence)
 		d.fetch.settle.Fire = func() { m.settle(d) }
 		d.fetch.shortage.rescan.Fire = func() { m.touch(d) }
+		d.fetch.pullReview.Fire = func() { m.reviewPulls(d) }
 		d.fetch.review.Fire = func() { m.touch(d) }
 	}
 
@@ -242,8 +247,10 @@ func (m *Machine) leave(id uint64) {
 	}
 	m.alarms.Stop(&d.fetch.shortage.rescan)
 	m.alarms.Stop(&d.fetch.review)
+	m.alarms.Stop(&d.fetch.pullReview)
 	m.alarms.Stop(&d.fetch.settle)
 	m.parts.Drop(func(k partial.Key) bool { return k.Fetch == d.fetch.seq })
+	m.closeTails(d)
 	d.fetch = nil
 	for _, l := range slices.Clone(d.links) {
 		if l.theirs.state == channelClosed {
@@ -284,6 +291,11 @@ func (m *Machine) Info(id uint64) (x Info, ok bool) {
 	x.Arriving = make(map[peer.ID]int)
 	for sender, size := range m.parts.Longest(d.fetch.seq) {
 		x.Arriving[sender] += size
+	}
+	for i, p := range d.fetch.tails {
+		if p.Len() > 0 && d.fetch.need.has(i) && !m.parts.Has(d.fetch.seq, i) {
+			x.Arriving[p.sender] += p.Len()
+		}
 	}
 	for _, l := range d.links {
 		if l.owesNodes() && l.mine.arriving > 0 {

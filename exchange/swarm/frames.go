@@ -24,7 +24,7 @@ func (m *Machine) frames(r *remote, e Frames) {
 // frame handles one frame, and returns false if it is invalid. Frames for a closed channel are
 // ignored, since they may have crossed the close.
 func (m *Machine) frame(r *remote, f frame.Frame) bool {
-	// Request, Resume, Cancel, Got and Close come from a peer that fetches, on its channel. Have, Miss and End answer us, on
+	// The frames up to Close come from a peer that fetches, on its channel. Those up to End answer us, on
 	// ours. The others concern the peer as a whole.
 	switch f := f.(type) {
 	case frame.Open:
@@ -36,6 +36,10 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 		return r.onTheirs(f.Channel, func(l *link) bool { return m.handleRequest(l, f.Ranges, 0) })
 	case frame.Resume:
 		return r.onTheirs(f.Channel, func(l *link) bool { return m.handleRequest(l, []frame.Range{{First: f.Number, Count: 1}}, f.Offset) })
+	case frame.Pull:
+		return r.onTheirs(f.Channel, func(l *link) bool { return m.handlePull(l, f) })
+	case frame.GotTail:
+		return r.onTheirs(f.Channel, func(l *link) bool { m.handleGotTail(l, f); return true })
 	case frame.Cancel:
 		return r.onTheirs(f.Channel, func(l *link) bool { m.handleCancel(l, f.Ranges); return true })
 	case frame.Got:
@@ -47,6 +51,8 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	case frame.Have:
 		m.reopenIfInvited(r, f.Channel)
 		return r.onMine(f.Channel, func(l *link) bool { return m.handleHave(l, f.Ranges) })
+	case frame.HaveTail:
+		return r.onMine(f.Channel, func(l *link) bool { return m.handleHaveTail(l, f) })
 	case frame.Miss:
 		return r.onMine(f.Channel, func(l *link) bool { m.handleMiss(l, f); return true })
 	case frame.End:
@@ -56,8 +62,7 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	case frame.Pong:
 		m.handlePong(r, f)
 	case frame.Idle:
-		r.grant.idleUntil = m.now.Add(idleTime)
-		m.touchLinks(r)
+		m.liftBars(r)
 	case frame.Allow:
 		if f.Size <= 0 && !r.grant.isChoked() {
 			r.grant.chokedAt = m.now
@@ -183,7 +188,7 @@ func (m *Machine) expectPushed(l *link) {
 	}
 	slices.SortFunc(l.mine.missed, func(a, b frame.Range) int { return a.First - b.First })
 	for i := range l.mine.pushed {
-		if l.d.fetch.need.has(i) && !l.d.fetch.busy.has(i) && !inRanges(l.mine.missed, i) {
+		if l.d.fetch.need.has(i) && !l.d.fetch.busy.has(i) && !frame.InRanges(l.mine.missed, i) {
 			m.ask(l, i)
 		}
 	}
@@ -198,6 +203,9 @@ type outbox struct {
 	hasPong bool // among frames
 }
 
+// isBackedUp reports whether the peer has stopped reading. Frames that later ones would replace are then left out.
+func (o *outbox) isBackedUp() bool { return len(o.frames) >= frame.RangesMax }
+
 // send puts a frame into the next Send to r.
 func (m *Machine) send(r *remote, f frame.Frame) {
 	r.outbox.frames = append(r.outbox.frames, f)
@@ -210,7 +218,9 @@ func (m *Machine) flush(r *remote) bool {
 	for _, l := range r.links {
 		whole := l.asking[:0]
 		for _, i := range l.asking {
-			if offset := m.resumeOffset(l, i); offset > 0 {
+			if a := l.askFor(i); a != nil && a.pulls {
+				o.frames = append(o.frames, frame.Pull{Channel: l.mine.number, Number: i, Tail: l.d.tailLen(i)})
+			} else if offset := m.resumeOffset(l, i); offset > 0 {
 				o.frames = append(o.frames, frame.Resume{Channel: l.mine.number, Number: i, Offset: offset})
 			} else {
 				whole = append(whole, i)

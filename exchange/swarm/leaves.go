@@ -4,7 +4,6 @@ import (
 	"iter"
 	"math/bits"
 	"slices"
-	"sort"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 )
@@ -65,12 +64,6 @@ func rangesOf(numbers []int) (list []frame.Range) {
 		list = extend(list, i, 1)
 	}
 	return list
-}
-
-// inRanges reports whether a leaf is in one of the ranges, which ascend as in every frame.
-func inRanges(list []frame.Range, i int) bool {
-	k := sort.Search(len(list), func(k int) bool { return list[k].First+list[k].Count > i })
-	return k < len(list) && list[k].First <= i
 }
 
 // extend adds n leaves from i on, which lie beyond all ranges.

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/exchange/frame"
 )
 
 // Sets from empty to full have the same leaves as their ranges, across word boundaries too.
@@ -23,7 +25,7 @@ func TestRangesOfSets(t *testing.T) {
 			t.Fatalf("got %v, want %v", list, want)
 		}
 		for i := range n {
-			if inRanges(list, i) != set.has(i) {
+			if frame.InRanges(list, i) != set.has(i) {
 				t.Fatalf("%v and its set disagree on leaf %d", list, i)
 			}
 		}

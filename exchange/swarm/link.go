@@ -7,6 +7,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/tail"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
@@ -16,20 +17,24 @@ type link struct {
 	r *remote
 	d *dag
 
-	has   leaves        // nil until the DAG is known
-	early []frame.Range // announced before that
+	has      leaves        // nil until the DAG is known
+	early    []frame.Range // announced before that
+	tails    map[int]int   // bytes that it has of other leaves
+	hasSome  leaves        // those of has and of tails
+	unproven []tail.Slice  // that have overtaken their successors
 
-	mine     outChannel
-	asks     []*ask            // oldest first
-	byLeaf   map[int]*ask      // the same
-	lapsed   map[int]bool      // leaves that it owes without an ask; see silence.go
-	cancels  int               // how many of them are cancelled
-	asking   []int             // leaves for the next Request
-	steals   int               // leaves being cancelled elsewhere in this peer's favour
-	barred   map[int]time.Time // leaves to get elsewhere, and until when
-	denials  map[int]int       // by leaf, how often it answered a request with a Miss
-	unstored map[int]bool      // leaves that it has sent and that we have not announced as stored; see splitVisible and confirm
-	reopens  int               // see reopensMax
+	mine       outChannel
+	asks       []*ask            // oldest first
+	byLeaf     map[int]*ask      // the same
+	lapsed     map[int]bool      // leaves that it owes without an ask; see silence.go
+	cancels    int               // how many of them are cancelled
+	asking     []int             // leaves for the next Request
+	steals     int               // leaves being cancelled elsewhere in this peer's favour
+	barred     map[int]time.Time // leaves to get elsewhere, and until when
+	barsLifted bool              // see liftBars
+	denials    map[int]int       // by leaf, how often it answered a request with a Miss
+	unstored   map[int]bool      // leaves that it has sent and that we have not announced as stored; see splitVisible and confirm
+	reopens    int               // see reopensMax
 
 	theirs   inChannel
 	hidden   leaves // stored leaves that the peer may not see; nil if there are none
@@ -53,6 +58,7 @@ type inChannel struct {
 	open   frame.Open
 	cause  cid.Cid       // why the DAG's key is masked
 	early  []frame.Range // requested before our answer
+	ending map[int]bool  // cancelled pulls with slices in flight
 }
 
 // isPending reports whether the channel waits for the DAG to become known.
@@ -104,8 +110,9 @@ func (m *Machine) link(r *remote, d *dag) *link {
 		return l
 	}
 	l := &link{r: r, d: d, byLeaf: make(map[int]*ask), lapsed: make(map[int]bool), barred: make(map[int]time.Time), denials: make(map[int]int), unstored: make(map[int]bool), queue: r.up.Open(&d.stock)}
+	l.tails = make(map[int]int)
 	if d.state == dagKnown {
-		l.has = newLeaves(len(d.leaves))
+		l.has, l.hasSome = newLeaves(len(d.leaves)), newLeaves(len(d.leaves))
 	}
 	r.links = append(r.links, l)
 	d.links = append(d.links, l)
@@ -173,12 +180,9 @@ func (l *link) isBarred(now time.Time, i int) bool {
 	return known
 }
 
-// offers reports whether the peer has the leaf and is willing to send it.
-func (l *link) offers(now time.Time, i int) bool { return l.has.has(i) && !l.isBarred(now, i) }
-
 // denialsMax is how often a peer may announce a leaf and then deny it. If it has denied many more
 // leaves than it has sent, once is enough.
-const denialsMax = 8
+const denialsMax = upload.RedirectsMax + 1
 
 // isBelieved reports whether the peer's announcement of a leaf counts.
 func (l *link) isBelieved(i int) bool {
@@ -212,6 +216,8 @@ func (m *Machine) addLeaves(l *link, list []frame.Range) bool {
 func (l *link) addLeaf(now time.Time, i int) {
 	d := l.d
 	l.has.add(i)
+	l.hasSome.add(i)
+	delete(l.tails, i)
 	l.noteReceived(i)
 	d.stock.AddHolder(i)
 	holders := d.stock.Holders(i)
@@ -228,7 +234,7 @@ func (l *link) addLeaf(now time.Time, i int) {
 // removeLeaves forgets all that the peer has announced.
 func (l *link) removeLeaves() {
 	l.early = nil
-	for w, word := range l.has {
+	for w, word := range l.hasSome {
 		for i := range inWord(w, word) {
 			l.removeLeaf(i)
 		}
@@ -237,7 +243,12 @@ func (l *link) removeLeaves() {
 
 // removeLeaf forgets that the peer has a leaf.
 func (l *link) removeLeaf(i int) {
-	if l.has != nil && l.has.has(i) {
+	if l.has == nil {
+		return
+	}
+	l.hasSome.remove(i)
+	delete(l.tails, i)
+	if l.has.has(i) {
 		l.has.remove(i)
 		l.d.stock.RemoveHolder(i)
 	}

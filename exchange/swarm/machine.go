@@ -15,6 +15,7 @@
 //	   └─────────┘
 //
 // The next request continues the bytes that have arrived (resume.go). silence.go and crawl.go handle late peers.
+// In a crowd a leaf is pulled in slices instead, which are passed on before it is complete (pull.go).
 //
 // A DAG is in one of three states:
 //
@@ -36,15 +37,15 @@
 //	        its nodes: Unasked, or Asked → (Deferred)
 //	        its peer:  Unheard → (Seeks) → Knows
 //
-// The states of a peer that we ask are in exchange/internal/source, and those of a peer that we
-// serve in exchange/internal/upload.
+// The states of a peer that we ask are in exchange/internal/source, and those of a reply
+// in exchange/internal/upload.
 //
 // Invariants (Machine.Invariants checks them):
 //  1. A leaf is asked of at most one peer, unless one has let its deadline pass.
 //  2. Every peer with open requests has a running deadline.
 //  3. Requests to a peer fit its window and its allowance, except for a few leaves.
-//  4. Nothing is announced that the store does not hold.
-//  5. Every leaf that a peer asks for gets one answer, a block or a miss.
+//  4. No leaf is announced that the store does not hold, and no tail that is not verified.
+//  5. Every leaf that a peer asks for gets one final answer: a block, a last slice or a miss.
 //  6. Per-peer state is bounded, and freed when it disconnects.
 //  7. The states of channels and of the verdict agree with that of their DAG.
 //  8. Our channels go only to peers that a session of the fetch permits.
@@ -120,6 +121,7 @@ type Machine struct {
 	uploads     *upload.Scheduler
 	prober      prober
 	parts       partial.Set
+	tails       int // of all fetches
 	stats       Stats
 }
 
@@ -137,7 +139,7 @@ func New(o Options) *Machine {
 		fetches: make(map[uint64]*dag),
 		uploads: o.Uploads,
 	}
-	m.uploads.Attach(upload.Swarm, &m.alarms, m.rng)
+	m.uploads.Attach(upload.Swarm, &m.alarms)
 	m.prober.next.Fire = m.ping
 	m.parts.Awaited = m.awaitsPart
 	return m
@@ -219,6 +221,11 @@ func (e Dropped) apply(m *Machine) {
 	for _, d := range m.inOrder() {
 		if d.state != dagKnown {
 			continue
+		}
+		for _, c := range e.Cids {
+			if i, ok := d.number[c]; ok {
+				m.closeTail(d, i)
+			}
 		}
 		for _, l := range d.links {
 			var got []int

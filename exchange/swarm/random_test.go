@@ -12,8 +12,10 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/tail"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/base/midstate"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
@@ -128,7 +130,7 @@ func (c *chaos) changePermission() {
 func (c *chaos) disturb() {
 	i, d, id := c.Rand.IntN(c.peers), c.Rand.IntN(chaosDAGs), c.Rand.Uint64N(chaosFetches)
 	p, channel := peer.ID(fmt.Sprint(i)), uint32(1+d)
-	switch c.Rand.IntN(20) {
+	switch c.Rand.IntN(24) {
 	case 0:
 		c.n.Step(swarm.PeerDown{Peer: p})
 		c.connect(i)
@@ -155,6 +157,8 @@ func (c *chaos) disturb() {
 		c.say(p, frame.Open{Channel: channel, Root: c.roots[d], Nodes: c.oneIn(2), Credit: 1 << 19})
 	case 15:
 		c.say(p, frame.Resume{Channel: channel, Number: c.Rand.IntN(chaosLeaves + 1), Offset: c.Rand.IntN(200 << 10)})
+	case 16, 17, 18, 19:
+		c.say(p, frame.Pull{Channel: channel, Number: c.Rand.IntN(chaosLeaves + 1), Tail: c.someTail()})
 	default:
 		c.say(p, frame.Request{Channel: channel, Ranges: c.someLeaves()})
 	}
@@ -189,6 +193,16 @@ func (c *chaos) do(a any) {
 		for _, i := range a.Numbers[c.Rand.IntN(10)/9:] {
 			c.say(a.Peer, frame.Got{Channel: a.Channel, Ranges: []frame.Range{{First: i, Count: 1}}})
 		}
+	case swarm.ServeSlice:
+		s := a.Slice
+		if a.Cid == c.secret[a.Peer] || s.Offset >= a.End || a.End > s.Size {
+			c.t.Fatalf("seed %d: the slice from %d to %d of %s is forbidden or empty", c.seed, s.Offset, a.End, a.Cid)
+		}
+		c.later(swarm.Served{Peer: a.Peer, Seq: a.Seq, Size: 1, Failed: c.oneIn(20), Missing: []int{s.Number}[:c.Rand.IntN(20)/19]})
+		c.say(a.Peer, frame.GotTail{Channel: s.Channel, Number: s.Number, Tail: max(c.someTail(), s.Size-s.Offset)})
+	case swarm.Join:
+		c.later(swarm.Joined{Key: a.Key, Number: a.Number, Block: c.leaf})
+		c.later([]swarm.Event{swarm.Held{Blocks: []swarm.Sized{{Cid: a.Cid, Size: len(a.Data)}}}, swarm.Dropped{Cids: []cid.Cid{a.Cid}}}[c.Rand.IntN(5)/4])
 	case swarm.Lack:
 		c.later(swarm.Missing{ID: a.IDs[0], Cid: a.Cids[0]})
 	}
@@ -212,6 +226,10 @@ func (c *chaos) answer(p peer.ID, f frame.Frame) {
 			c.later(swarm.Walked{Peer: p, Channel: f.Channel})
 			c.later(e)
 		}
+	case frame.Pull:
+		c.answerPull(p, f)
+	case frame.HaveTail:
+		c.say(p, frame.Pull{Channel: f.Channel, Number: f.Number, Tail: c.someTail()})
 	case frame.Ping:
 		c.say(p, frame.Pong{})
 	case frame.Resume:
@@ -245,4 +263,29 @@ func (c *chaos) answer(p peer.ID, f frame.Frame) {
 
 func (c *chaos) miss(p peer.ID, channel uint32, list []frame.Range, reasons ...frame.MissReason) {
 	c.say(p, frame.Miss{Channel: channel, Reason: reasons[c.Rand.IntN(len(reasons))], Ranges: list})
+}
+
+// someTail returns the length of a tail, which is on the grid of the fetched leaves.
+func (c *chaos) someTail() int { return max(0, c.leaf.Size()-c.Rand.IntN(12)*frame.SliceUnit) }
+
+// answerPull sends some slices, in any order. Their states are made up: all are zero but the digest.
+func (c *chaos) answerPull(p peer.ID, f frame.Pull) {
+	c.say(p, frame.HaveTail{Channel: f.Channel, Number: c.Rand.IntN(chaosLeaves + 1), Tail: c.someTail()})
+	if c.oneIn(4) {
+		c.answer(p, frame.Request{Channel: f.Channel, Ranges: []frame.Range{{First: f.Number, Count: 1}}})
+		return
+	}
+
+	s := frame.Slice{Channel: f.Channel, Number: f.Number, Size: c.leaf.Size(), Offset: c.leaf.Size() - f.Tail, More: true}
+	for s.More && s.Offset > 0 {
+		end := s.Offset
+		s.Offset = (end - 1) / frame.SliceUnit * frame.SliceUnit
+		s.Data = c.leaf.RawData()[s.Offset:end]
+		s.More = s.Offset > 0 && !c.oneIn(4)
+		states := make([]midstate.State, 2)
+		if forged := c.oneIn(200); end == s.Size || forged {
+			states[1], _ = midstate.Digest(c.names[c.dagOf[f.Channel]][f.Number])
+		}
+		c.later(swarm.Slice{Peer: p, Slice: tail.Slice{Slice: s, States: states}})
+	}
 }

@@ -46,7 +46,7 @@ func (d *dag) isCrowded() bool {
 func (m *Machine) awaitedLeaf(l *link, delay time.Duration) int {
 	f := l.d.fetch
 	for _, w := range f.urgent[:min(len(f.urgent), urgentFirst)] {
-		if m.now.Sub(w.since) >= delay && !f.busy.has(w.leaf) && l.offers(m.now, w.leaf) {
+		if m.now.Sub(w.since) >= delay && !f.busy.has(w.leaf) && m.offers(l, w.leaf) {
 			return w.leaf
 		}
 	}
@@ -56,8 +56,8 @@ func (m *Machine) awaitedLeaf(l *link, delay time.Duration) int {
 func (m *Machine) firstLeaf(l *link) int {
 	free := l.d.fetch.free()
 	for w := l.d.fetch.done; w < len(l.has); w++ {
-		for i := range inWord(w, l.has[w]&free(w)) {
-			if !l.isBarred(m.now, i) {
+		for i := range inWord(w, l.hasSome[w]&free(w)) {
+			if m.offers(l, i) {
 				return i
 			}
 		}
@@ -74,12 +74,15 @@ func (m *Machine) rarestLeaf(l *link) int {
 	start, free := m.rng.IntN(len(l.has)), l.d.fetch.free()
 	for k := 0; k < len(l.has) && seen < sampleMax; k++ {
 		w := (start + k) % len(l.has)
-		for i := range inWord(w, l.has[w]&free(w)) {
-			if l.isBarred(m.now, i) {
+		for i := range inWord(w, l.hasSome[w]&free(w)) {
+			if !m.offers(l, i) {
 				continue
 			}
 			seen++
-			n := l.d.stock.Holders(i)
+			n := 2 * l.d.stock.Holders(i)
+			if l.d.stock.IsBegun(i) {
+				n++
+			}
 			winsTie := n == fewest && m.rng.IntN(seen) == 0
 			if n < fewest || winsTie {
 				best, fewest = i, n

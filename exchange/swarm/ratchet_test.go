@@ -21,6 +21,9 @@ func TestRatchet(t *testing.T) {
 	distant := func(n int) func(*sim) float64 {
 		return func(s *sim) float64 { return s.distantReaders().flashCrowd(n, 0, 10*mbit).worst }
 	}
+	older := func(every int, run func(*sim) float64) func(*sim) float64 {
+		return func(s *sim) float64 { s.oldEvery = every; return run(s) }
+	}
 	for _, c := range []struct {
 		name     string
 		seeds    uint64
@@ -28,13 +31,15 @@ func TestRatchet(t *testing.T) {
 		run      func(*sim) float64
 		want     float64
 	}{
-		{"16 peers", 12, 256 << 10, crowd(16, 8, 10*mbit), 1.304},
-		{"16 peers, large leaves", 16, 1 << 20, crowd(16, 8, 10*mbit), 1.813},
-		{"16 slow peers, large leaves", 8, 1 << 20, crowd(16, 0, 1*mbit), 2.008},
-		{"64 peers", 2, 256 << 10, crowd(64, 8, 10*mbit), 1.466},
-		{"16 distant readers, large leaves", 6, 1 << 20, distant(16), 2.404},
-		{"16 distant readers", 2, 256 << 10, distant(16), 1.804},
-		{"12 peers and 4 free riders", 12, 256 << 10, (*sim).besideRiders, 1.562},
+		{"16 peers", 12, 256 << 10, crowd(16, 8, 10*mbit), 1.179},
+		{"16 peers, large leaves", 16, 1 << 20, crowd(16, 8, 10*mbit), 1.302},
+		{"16 slow peers, large leaves", 8, 1 << 20, crowd(16, 0, 1*mbit), 1.207},
+		{"64 peers", 2, 256 << 10, crowd(64, 8, 10*mbit), 1.240},
+		{"16 distant readers, large leaves", 6, 1 << 20, distant(16), 1.598},
+		{"16 distant readers", 2, 256 << 10, distant(16), 1.465},
+		{"12 peers and 4 free riders", 12, 256 << 10, (*sim).besideRiders, 1.384},
+		{"16 peers, whole leaves", 12, 256 << 10, older(1, crowd(16, 8, 10*mbit)), 1.351},
+		{"16 peers, half with whole leaves", 6, 1 << 20, older(2, crowd(16, 8, 10*mbit)), 1.875},
 	} {
 		got := 0.0
 		for seed := range c.seeds {

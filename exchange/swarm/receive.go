@@ -15,15 +15,8 @@ func (m *Machine) receiving(r *remote, e Receiving) {
 	m.progress(r)
 	m.measureCrawl(r, e.Size)
 	if r.asked > 0 {
-		if r.src.Partial == 0 {
-			r.timing.began, r.timing.head = m.now, e.Size
-		}
 		r.src.Receiving(m.now, e.Size)
 		r.timing.left = e.Left
-		if l := find(r.links, func(l *link) bool { return len(l.asks) > 0 }); l != nil {
-			l.d.fetch.downlink.Came(m.now, e.Size)
-			m.reviewPause(l.d)
-		}
 	}
 }
 
@@ -39,12 +32,12 @@ func (m *Machine) leaf(r *remote, e Leaf) {
 	d := l.d
 	if d.state == dagLoading {
 		d.load.pushed = append(d.load.pushed, e.Number)
-		m.deliver(l, e)
+		m.deliverLeaf(l, e)
 		return
 	}
 	m.becomeOpen(l) // the answer to an early Request may overtake the Have
 	m.measure(l, e.Number, size)
-	r.up.Earn(m.now, size)
+	r.up.Earn(m.now)
 	delete(l.lapsed, e.Number)
 	m.progress(r)
 	m.addLeaves(l, []frame.Range{{First: e.Number, Count: 1}})
@@ -56,20 +49,14 @@ func (m *Machine) leaf(r *remote, e Leaf) {
 	}
 	d.fetch.leafSize = source.NextSize(d.fetch.leafSize, e.Block.Size())
 	r.crawl = crawl{}
-	m.deliver(l, e)
+	m.deliverLeaf(l, e)
 	m.markFetched(d, e.Number)
-	m.settleDispute(d.fetch, e)
+	m.settleDispute(d.fetch, e.Number, e.Block)
 }
 
 // measure ends the ask for a leaf that has arrived, and updates the peer's rates and times.
 func (m *Machine) measure(l *link, leaf, size int) {
 	src, t := &l.r.src, &l.r.timing
-	if span := m.now.Sub(t.began); src.Partial > 0 && span > 0 && size > t.head {
-		t.rate = float64(size-t.head) / span.Seconds()
-	}
-	if f := l.d.fetch; f != nil {
-		f.downlink.Came(m.now, max(0, size-src.Partial))
-	}
 	t.left = 0
 	src.Delivered(m.now, size)
 	if a := l.askFor(leaf); a != nil {
@@ -78,6 +65,7 @@ func (m *Machine) measure(l *link, leaf, size int) {
 		}
 		m.answered(l, a)
 		t.took = min(m.now.Sub(a.Since), m.now.Sub(t.arrived))
+		l.r.sliceDelay.sample(m.now, t.took-l.r.rtt())
 	}
 	t.arrived = m.now
 	if src.Blocks() == 1 {
@@ -92,12 +80,12 @@ func (m *Machine) surplus(r *remote, e Surplus) {
 	r.traffic.in += int64(e.Size)
 	m.countDuplicate(r, e.Size)
 	if l := r.byMine(e.Channel); l != nil {
-		m.endFruitless(l, e.Number)
+		m.endWithoutLeaf(l, e.Number)
 	}
 }
 
-// endFruitless ends a request whose answer has arrived, and has given no leaf.
-func (m *Machine) endFruitless(l *link, i int) {
+// endWithoutLeaf ends a request whose answer has arrived, and has given no leaf.
+func (m *Machine) endWithoutLeaf(l *link, i int) {
 	l.r.src.Partial = 0
 	delete(l.lapsed, i)
 	if a := l.askFor(i); a != nil && !slices.Contains(l.asking, i) {
@@ -106,17 +94,26 @@ func (m *Machine) endFruitless(l *link, i int) {
 }
 
 func (m *Machine) countDuplicate(r *remote, size int) {
-	r.traffic.duplicate += int64(size)
 	m.stats.DupLeaves++
+	m.countDuplicateBytes(r, size)
+}
+
+func (m *Machine) countDuplicateBytes(r *remote, size int) {
+	r.traffic.duplicate += int64(size)
 	m.stats.DupBytes += int64(size)
 }
 
-func (m *Machine) deliver(l *link, e Leaf) {
+func (m *Machine) deliverLeaf(l *link, e Leaf) {
 	l.unstored[e.Number] = true
 	m.noteSender(l)
+	m.deliver(l.d, Deliver{Block: e.Block, From: l.r.id, Mixed: e.Mixed})
+}
+
+func (m *Machine) deliver(d *dag, a Deliver) {
 	m.stats.LeavesIn++
-	m.stats.BytesIn += int64(e.Block.Size())
-	m.do(Deliver{IDs: l.d.fetch.ids, Block: e.Block, From: l.r.id, Mixed: e.Mixed})
+	m.stats.BytesIn += int64(a.Block.Size())
+	a.IDs = d.fetch.ids
+	m.do(a)
 }
 
 // barTime is how long a leaf is not requested from a peer that said to get it elsewhere.
@@ -128,7 +125,7 @@ func (m *Machine) handleMiss(l *link, f frame.Miss) {
 		l.mine.missed = append(l.mine.missed, f.Ranges...)
 	}
 	if f.Reason != frame.MissLate {
-		maps.DeleteFunc(l.lapsed, func(i int, _ bool) bool { return inRanges(f.Ranges, i) })
+		maps.DeleteFunc(l.lapsed, func(i int, _ bool) bool { return frame.InRanges(f.Ranges, i) })
 	}
 	if f.Reason == frame.MissChoked && !l.r.suspicion.writtenOff { // it was serving others, and has lost nothing
 		l.r.suspicion = suspicion{}
@@ -136,12 +133,12 @@ func (m *Machine) handleMiss(l *link, f frame.Miss) {
 
 	// The asks are walked, not the ranges, which may name a billion leaves.
 	for _, a := range slices.Clone(l.asks) {
-		if inRanges(f.Ranges, a.leaf) {
+		if frame.InRanges(f.Ranges, a.leaf) {
 			m.missedAsk(l, a, f.Reason)
 		}
 	}
 	m.touch(l.d)
-	if f.Reason == frame.MissElsewhere && l.d.fetch != nil {
+	if len(l.barred) > 0 && l.d.fetch != nil {
 		m.seekAgain(l.d)
 	}
 }
@@ -158,11 +155,34 @@ func (m *Machine) missedAsk(l *link, a *ask, reason frame.MissReason) {
 		l.r.record.denials++
 		l.removeLeaf(a.leaf)
 	case frame.MissElsewhere:
-		l.barred[a.leaf] = m.now.Add(barTime)
+		m.bar(l, a.leaf)
 		l.denials[a.leaf]++
 		if l.denials[a.leaf] >= denialsMax {
 			l.removeLeaf(a.leaf)
 		}
+	default:
+		if a.pulls && !a.IsCancelled() { // or a near peer that refuses at once would always be the cheapest
+			m.bar(l, a.leaf)
+		}
 	}
 	m.takeBack(l, a)
+}
+
+// bar keeps a leaf from being requested of the peer for barTime, and makes the peer a later choice for slices.
+// A seekAgain must follow.
+func (m *Machine) bar(l *link, i int) {
+	l.barred[i] = m.now.Add(barTime)
+	l.r.sliceDelay.sample(m.now, barTime/2)
+}
+
+// liftBars handles the Idle of a seed that has sent its first copy. That counts once, or a peer could undo each refusal.
+func (m *Machine) liftBars(r *remote) {
+	for _, l := range r.links {
+		if len(l.barred) > 0 && !l.barsLifted {
+			l.barsLifted = true
+			clear(l.barred)
+			r.sliceDelay = sliceDelay{}
+			m.touch(l.d)
+		}
+	}
 }

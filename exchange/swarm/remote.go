@@ -23,14 +23,15 @@ type remote struct {
 	traffic     traffic
 
 	// Fetching from it.
-	src       source.Source
-	asked     int // leaves
-	conns     int // over which it may spread them
-	grant     grant
-	timing    timing
-	record    record
-	crawl     crawl
-	suspicion suspicion
+	src        source.Source
+	asked      int // leaves
+	conns      int // over which it may spread them
+	grant      grant
+	timing     timing
+	sliceDelay sliceDelay
+	record     record
+	crawl      crawl
+	suspicion  suspicion
 
 	// Serving it.
 	up       *upload.Peer
@@ -44,19 +45,18 @@ type traffic struct{ in, duplicate, out int64 }
 
 // grant is the allowance that a peer gives our requests.
 type grant struct {
-	size      int       // bytes
-	chokedAt  time.Time // when size last fell to zero
-	idleUntil time.Time // how long its last Idle is believed
+	size     int       // bytes
+	chokedAt time.Time // when size last fell to zero
 }
 
 func (g grant) isChoked() bool { return g.size <= 0 }
 
+// dividesUplink reports whether the peer divides its uplink among several receivers.
+func (r *remote) dividesUplink() bool { return !r.bitswap && r.grant.size <= upload.AllowStart }
+
 // timing measures single leaves. The window's rate also includes our waits for a turn.
 type timing struct {
-	began   time.Time     // when the current leaf began to arrive
-	left    int           // bytes of it that are still to come
-	head    int           // bytes that arrived at that moment
-	rate    float64       // bytes/s within the last leaf; 0 if unknown
+	left    int           // bytes of the current leaf that are still to come
 	took    time.Duration // of the last leaf, from when it was next in line
 	arrived time.Time     // when the last leaf was complete
 }
@@ -162,7 +162,7 @@ type PeerStats struct {
 	Asked    int           `json:"asked"`  // bytes that are asked of it
 	Queued   int           `json:"queued"` // bytes that it waits for
 	Chokes   bool          `json:"chokes"` // it chokes us
-	Choked   bool          `json:"choked"` // we choke it
+	Choked   bool          `json:"choked"` // always false, since we choke no peer
 	Stalled  bool          `json:"stalled"`
 }
 
@@ -173,7 +173,7 @@ func (m *Machine) Table() []PeerStats {
 		t[i] = PeerStats{
 			Peer: r.id, BytesIn: r.traffic.in, BytesDup: r.traffic.duplicate, BytesOut: r.traffic.out,
 			Rate: r.src.Window.Rate, RTT: r.rtt(), Asked: r.src.Pending, Queued: r.up.Queued(),
-			Chokes: r.grant.isChoked(), Choked: r.up.State() == upload.Choked, Stalled: r.src.IsStalled(),
+			Chokes: r.grant.isChoked(), Stalled: r.src.IsStalled(),
 		}
 	}
 	return t

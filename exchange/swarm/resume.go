@@ -3,6 +3,7 @@ package swarm
 import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/partial"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
@@ -75,15 +76,15 @@ func (m *Machine) corrupt(r *remote, e Corrupt) {
 	f.unmixed = true
 	f.disputed[e.Number] = e.Joined.Evidence()
 	m.parts.Drop(func(k partial.Key) bool { return k == l.partKey(e.Number) })
-	m.endFruitless(l, e.Number)
+	m.endWithoutLeaf(l, e.Number)
 }
 
 // settleDispute bans the peers that have sent wrong parts of a leaf which is now verified.
-func (m *Machine) settleDispute(f *fetch, e Leaf) {
-	for _, id := range f.disputed[e.Number].Liars(e.Block.RawData()) {
+func (m *Machine) settleDispute(f *fetch, i int, leaf block.Block) {
+	for _, id := range f.disputed[i].Liars(leaf.RawData()) {
 		m.ban(id)
 	}
-	delete(f.disputed, e.Number)
+	delete(f.disputed, i)
 }
 
 // ban ends everything with a peer that has sent wrong bytes. It need not be connected.

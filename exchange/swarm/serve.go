@@ -25,13 +25,11 @@ type requester struct {
 
 func (q requester) Interested() bool {
 	return slices.ContainsFunc(q.r.links, func(l *link) bool {
-		return l.theirs.state == channelOpen && l.has.lacks(l.shown())
+		return l.theirs.state == channelOpen && (l.queue.Len() > 0 || l.has.lacks(l.shown()))
 	})
 }
 
 func (q requester) Allow(size int) { q.m.send(q.r, frame.Allow{Size: size}) }
-
-func (q requester) Invite() { q.m.send(q.r, frame.Idle{}) }
 
 func (q requester) Refuse() {
 	for _, l := range q.r.links {
@@ -49,13 +47,24 @@ func (q requester) Serve() {
 	if reply == nil {
 		return
 	}
-	a := Serve{Peer: r.id, Seq: m.nextSeq(), Channel: l.theirs.number, Numbers: reply.Leaves(), Offsets: reply.Offsets()}
-	r.writes[a.Seq] = write{link: l, channel: a.Channel, reply: reply, leaves: len(a.Numbers)}
+	m.keepProbing()
+	for _, o := range l.d.links {
+		if o.queue.EndRedirects() {
+			m.send(o.r, frame.Idle{})
+		}
+	}
+
+	seq, leaves := m.nextSeq(), reply.Leaves()
+	r.writes[seq] = write{link: l, channel: l.theirs.number, reply: reply, leaves: len(leaves)}
+	if slice, ok := reply.Slice(); ok {
+		m.serveSlice(l, seq, leaves[0], slice)
+		return
+	}
+	a := Serve{Peer: r.id, Seq: seq, Channel: l.theirs.number, Numbers: leaves, Offsets: reply.Offsets()}
 	for _, i := range a.Numbers {
 		a.Cids = append(a.Cids, l.d.leaves[i])
 	}
 	m.do(a)
-	m.keepProbing()
 }
 
 // serveNodes sends the nodes. If the peer is our only one, or the DAG is small, the first leaves
@@ -89,11 +98,10 @@ func (m *Machine) handleRequest(l *link, list []frame.Range, offset int) bool {
 			case l.queue.Has(i):
 			case !l.shows(i):
 				gone = append(gone, i)
-			case l.r.up.State() == upload.Choked || l.queue.Len() >= frame.RequestedMax:
+			case l.queue.Len() >= frame.RequestedMax:
 				choked = append(choked, i)
 			default:
 				l.queue.AddFrom(i, offset)
-				l.r.up.RenewInvites()
 			}
 		}
 	}
@@ -105,9 +113,17 @@ func (m *Machine) handleRequest(l *link, list []frame.Range, offset int) bool {
 
 // handleCancel removes leaves from the peer's queue, and tells it which were already on their way.
 func (m *Machine) handleCancel(l *link, list []frame.Range) {
-	listed := func(i int) bool { return inRanges(list, i) }
-	m.miss(l, frame.MissCancelled, l.queue.Remove(listed))
-	m.miss(l, frame.MissLate, l.queue.InFlight(listed))
+	listed := func(i int) bool { return frame.InRanges(list, i) }
+	late := l.queue.InFlight(listed)
+	for _, i := range late {
+		if l.queue.IsPulled(i) {
+			l.theirs.ending[i] = true
+		}
+	}
+
+	removed := l.queue.Remove(listed)
+	m.miss(l, frame.MissCancelled, slices.DeleteFunc(removed, func(i int) bool { return l.theirs.ending[i] }))
+	m.miss(l, frame.MissLate, late)
 }
 
 // miss answers requests without a block.
@@ -124,6 +140,7 @@ func (m *Machine) announced(l *link, list []frame.Range) bool {
 		return false
 	}
 	m.uploads.Acknowledge(l.queue, l.has.has, l.r.rtt())
+	m.endCancelledPulls(l)
 	return true
 }
 
@@ -138,19 +155,26 @@ func (m *Machine) served(r *remote, e Served) {
 		return // it went to an earlier connection
 	}
 	delete(r.writes, e.Seq)
-	m.uploads.Written(w.reply, e.Missing, e.Failed)
+	m.uploads.Written(w.reply, slices.Concat(e.Missing, e.Skipped), e.Failed)
 
 	l, rest := w.link, w.reply.Leaves()
 	if !e.Failed {
 		r.traffic.out += int64(e.Size)
 		m.stats.BytesOut += int64(e.Size)
-		m.stats.LeavesOut += int64(w.leaves - len(e.Missing))
+	}
+	slice, _ := w.reply.Slice()
+	if !e.Failed && slice.Offset == 0 {
+		m.stats.LeavesOut += int64(w.leaves - len(e.Missing) - len(e.Skipped))
 	}
 
 	// Without its nodes the channel is useless, so it ends. Leaves that failed may be requested again.
 	if l.theirs.state != channelOpen || l.theirs.number != w.channel {
 		return
 	}
+	if slice.More && (e.Failed || len(e.Missing) > 0) { // the peer could not verify the further slices
+		l.queue.Remove(func(i int) bool { return slices.Contains(rest, i) || slices.Contains(e.Missing, i) })
+	}
+	m.miss(l, frame.MissCancelled, e.Skipped)
 	for _, i := range e.Missing {
 		m.miss(l, frame.MissGone, []int{i})
 	}

@@ -22,12 +22,13 @@ const (
 type sim struct {
 	*exchangetest.Network
 	*exchangetest.File
-	t     testing.TB
-	root  cid.Cid
-	nodes []*node
-	down  float64 // bytes/s of each new node; 0 is unlimited
-	reads bool    // new nodes read the leaves in order
-	tcp   bool    // their connections have a slow start
+	t        testing.TB
+	root     cid.Cid
+	nodes    []*node
+	down     float64 // bytes/s of each new node; 0 is unlimited
+	reads    bool    // new nodes read the leaves in order
+	oldEvery int     // every so many new nodes speak only version 1; 0 is none
+	tcp      bool    // their connections have a slow start
 }
 
 // node is a simulated node, and what its machine has done.
@@ -56,6 +57,7 @@ func newSim(t testing.TB, seed uint64, n, size int) *sim {
 func (s *sim) node(rtt time.Duration, up float64) *node {
 	line := exchangetest.Line{RTT: rtt, Up: up, Down: s.down, PieceSize: 16 << 10, SocketSize: 256 << 10, SlowStart: s.tcp}
 	n := &node{Node: s.Add(exchangetest.Options{Line: line, Protocols: exchangetest.SwarmOnly}), s: s, reads: s.reads}
+	n.Version1 = s.oldEvery > 0 && (n.Number+1)%s.oldEvery == 0
 	n.Do = n.watch
 	s.nodes = append(s.nodes, n)
 	return n

@@ -188,6 +188,16 @@ func (s *Set) Resume(k Key, barred func(peer.ID) bool) (offset int) {
 // Base returns the bytes that the key's request builds on.
 func (s *Set) Base(k Key) Prefix { return s.get(k).base }
 
+// Has reports whether any peer has begun a leaf of a fetch.
+func (s *Set) Has(fetch uint64, leaf int) bool {
+	return slices.ContainsFunc(s.entries, func(e entry) bool { return e.Fetch == fetch && e.Leaf == leaf })
+}
+
+// IsResumed reports whether a fetch builds on the bytes of an earlier request.
+func (s *Set) IsResumed(fetch uint64) bool {
+	return slices.ContainsFunc(s.entries, func(e entry) bool { return e.Fetch == fetch && len(e.base.Data) > 0 })
+}
+
 // Drop forgets the matching beginnings.
 func (s *Set) Drop(match func(Key) bool) {
 	s.entries = slices.DeleteFunc(s.entries, func(e entry) bool { return match(e.Key) })

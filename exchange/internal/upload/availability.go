@@ -19,11 +19,16 @@ type Stock struct {
 
 type supply struct {
 	size    int32  // bytes; 0 if the leaf is not here
+	missing int32  // bytes at its beginning that are not here yet
+	spread  int32  // bytes at its end that peers have in slices
+	sent    int32  // bytes at its end that we have sent in slices
 	holders uint16 // peers that have it
 	copies  uint16 // times it was sent
 }
 
-func (l supply) isUnsent() bool { return l.size > 0 && l.holders == 0 && l.copies == 0 }
+func (l supply) isUnsent() bool {
+	return l.size-l.missing > l.spread && l.holders == 0 && l.copies == 0
+}
 
 // Leaf is a block's place in a stock.
 type Leaf struct {
@@ -43,7 +48,24 @@ func (s *Stock) Size(leaf int) int { return int(s.leaves[leaf].size) }
 func (s *Stock) Holders(leaf int) int { return int(s.leaves[leaf].holders) }
 
 // Put records a leaf that is here. An empty one counts as a byte, since it too needs a turn.
-func (s *Stock) Put(leaf, size int) { s.update(leaf, func(l *supply) { l.size = int32(max(size, 1)) }) }
+func (s *Stock) Put(leaf, size int) { s.PutTail(leaf, max(size, 1), max(size, 1)) }
+
+// PutTail records that the last tail bytes of a leaf are here.
+func (s *Stock) PutTail(leaf, size, tail int) {
+	s.update(leaf, func(l *supply) { l.size, l.missing = int32(size), int32(size-tail) })
+}
+
+// Spread records that a peer has the last tail bytes of a leaf, or soon will.
+func (s *Stock) Spread(leaf, tail int) {
+	s.update(leaf, func(l *supply) { l.spread = max(l.spread, int32(tail)) })
+}
+
+// IsBegun reports whether a peer has slices of a leaf.
+func (s *Stock) IsBegun(leaf int) bool { return s.leaves[leaf].spread > 0 }
+
+func (s *Stock) addSlice(leaf, tail int) { s.leaves[leaf].sent = max(s.leaves[leaf].sent, int32(tail)) }
+
+func (s *Stock) forgetSlices(leaf int) { s.update(leaf, func(l *supply) { l.spread, l.sent = 0, 0 }) }
 
 // Reuse gives a number to another block, which has not spread at all. The number after the last
 // grows the stock.
@@ -62,6 +84,10 @@ func (s *Stock) RemoveHolder(leaf int) { s.update(leaf, func(l *supply) { l.hold
 
 func (s *Stock) addCopy(leaf int) {
 	s.update(leaf, func(l *supply) { l.copies = min(l.copies, math.MaxUint16-1) + 1 })
+}
+
+func (s *Stock) removeCopy(leaf int) {
+	s.update(leaf, func(l *supply) { l.copies = max(l.copies, 1) - 1 })
 }
 
 func (s *Stock) update(leaf int, change func(*supply)) {
@@ -89,7 +115,7 @@ func (s *Stock) IsSmall() bool {
 	size := 0
 	for _, l := range s.leaves {
 		size += int(l.size)
-		if l.size == 0 || size > smallSize {
+		if l.size == 0 || l.missing > 0 || size > smallSize {
 			return false
 		}
 	}

@@ -1,7 +1,6 @@
 package upload_test
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -11,7 +10,7 @@ import (
 
 // bitswapClient adds a bitswap peer, whose machine has alarms of its own.
 func (b *bed) bitswapClient(alarms *alarm.Alarms) *client {
-	b.Attach(upload.Bitswap, alarms, rand.New(rand.NewPCG(1, 2)))
+	b.Attach(upload.Bitswap, alarms)
 	c := &client{b: b}
 	c.Peer = b.AddBitswap(c.Serve)
 	c.queue = c.Open(&b.stock)

@@ -11,7 +11,7 @@ func (s *Scheduler) Check() error {
 		}
 		for _, r := range p.replies {
 			if !r.isConsistent() {
-				return fmt.Errorf("upload 3: reply in state %d: write ended %t, timeout set %t, %d leaves unacknowledged",
+				return fmt.Errorf("upload 1: reply in state %d: write ended %t, timeout set %t, %d leaves unacknowledged",
 					r.state, r.writeEnded, r.timeout.IsSet(), len(r.unacked))
 			}
 			if !r.writeEnded {
@@ -20,7 +20,7 @@ func (s *Scheduler) Check() error {
 		}
 	}
 	if writing != s.writing || stuck != s.stuck {
-		return fmt.Errorf("upload 4: %d bytes are unwritten and %d stuck, %d and %d are accounted for", writing, stuck, s.writing, s.stuck)
+		return fmt.Errorf("upload 2: %d bytes are unwritten and %d stuck, %d and %d are accounted for", writing, stuck, s.writing, s.stuck)
 	}
 	return nil
 }
@@ -29,19 +29,14 @@ func (p *Peer) check() error {
 	queued := int64(0)
 	for _, q := range p.queues {
 		if len(q.leaves) != len(q.set) {
-			return fmt.Errorf("upload 4: %d leaves are queued, %d are accounted for", len(q.leaves), len(q.set))
+			return fmt.Errorf("upload 2: %d leaves are queued, %d are accounted for", len(q.leaves), len(q.set))
 		}
 		for _, leaf := range q.leaves {
 			queued += int64(q.stock.Size(leaf))
 		}
 	}
-	switch {
-	case (p.state == Choked) != (p.choke.allowance == 0):
-		return fmt.Errorf("upload 1: peer in state %d is allowed %d bytes", p.state, p.choke.allowance)
-	case p.state != Choked && (p.state == Waiting) != p.lastTurn.Before(p.choke.unchokedAt):
-		return fmt.Errorf("upload 2: peer in state %d was unchoked at %v and served at %v", p.state, p.choke.unchokedAt, p.lastTurn)
-	case queued != p.queued:
-		return fmt.Errorf("upload 4: %d bytes are queued, %d are accounted for", queued, p.queued)
+	if queued != p.queued {
+		return fmt.Errorf("upload 2: %d bytes are queued, %d are accounted for", queued, p.queued)
 	}
 	return nil
 }

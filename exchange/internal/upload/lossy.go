@@ -12,7 +12,7 @@ const (
 // NoteLoss records that the path to a peer loses packets without a queue.
 //
 // Turns assume that one reply fills the uplink, so that a second would only delay it. A lossy path carries much less,
-// and without a queue it delays no other. Its peer therefore needs no turn and no slot, and holds up no other peer.
+// and without a queue it delays no other. Its peer therefore needs no turn, and holds up no other peer.
 func (s *Scheduler) NoteLoss(p *Peer) {
 	known := s.isLossy(p)
 	p.lossyUntil = s.now.Add(lossyTime)
@@ -27,7 +27,7 @@ func (s *Scheduler) NoteLoss(p *Peer) {
 		}
 	}
 	if p.protocol == Swarm {
-		s.Rotate() // for its larger allowance
+		s.Review() // for its larger allowance
 	}
 }
 

@@ -3,8 +3,6 @@ package upload_test
 import (
 	"testing"
 	"time"
-
-	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // crowd returns clients that have each requested two leaves.
@@ -61,18 +59,4 @@ func TestLossyPathHoldsUpNoOther(t *testing.T) {
 	clean.queue.Add(3)
 	b.wait(0)
 	b.expectQueued("beside two unacknowledged replies on a lossy path", []*client{clean}, 0)
-}
-
-func TestLossyPathsTakeNoSlots(t *testing.T) {
-	b := newBed(t, 20)
-	clients := b.crowd(10)
-	for _, c := range clients[:4] {
-		b.NoteLoss(c.Peer)
-	}
-	b.Rotate()
-	for i, c := range clients {
-		if c.State() == upload.Choked {
-			t.Errorf("peer %d is choked, though only six compete for the uplink", i)
-		}
-	}
 }

@@ -6,32 +6,17 @@ import (
 	"time"
 )
 
-// incomeTime is how long bytes received from a peer count in its favour.
-const incomeTime = 20 * time.Second
-
 // Client is the swarm protocol's side of one peer. The scheduler decides; the client tells the peer.
 type Client interface {
 	// Interested reports whether the peer lacks something that is here.
 	Interested() bool
 	// Serve takes a turn. It must call Scheduler.Begin with a queue that is not empty.
 	Serve()
-	// Allow tells the peer how many bytes it may request. Zero chokes it.
+	// Allow tells the peer how many bytes it may request.
 	Allow(size int)
-	// Refuse turns down all queued requests of a choked peer.
+	// Refuse turns down all queued requests, which the peer may repeat.
 	Refuse()
-	// Invite tells the peer that a request would be served at once.
-	Invite()
 }
-
-// PeerState is a peer's choke state.
-type PeerState uint8
-
-// The states of a peer.
-const (
-	Choked  PeerState = iota // may not request
-	Waiting                  // unchoked, and still owed a turn
-	Served                   // unchoked, and owed nothing
-)
 
 // Peer is a receiver of uploads.
 type Peer struct {
@@ -41,29 +26,24 @@ type Peer struct {
 	protocol Protocol
 	serve    func() // takes a turn
 	client   Client // nil over bitswap
-	state    PeerState
-	choke    choke
-	invites  invites
-	income   income
 
-	queues    []*Queue
-	queued    int64    // bytes in all queues
-	replies   []*Reply // oldest first
-	pipeline  pipeline
-	lastTurn  time.Time
-	acked     bool // it has acknowledged a reply
-	lostInRow int  // replies
+	allowance    int       // bytes that it may request
+	allowedAt    time.Time // when it was last told so
+	waitingSince time.Time // when a review first found it with requests and no reply; or zero
 
-	lossyUntil time.Time // see Scheduler.NoteLoss
-	solitary   bool      // see Scheduler.markSolitary
-}
+	queues      []*Queue
+	queued      int64    // bytes in all queues
+	replies     []*Reply // oldest first
+	pipeline    pipeline
+	extraSlices int // see awaitsSlices
+	lastTurn    time.Time
+	acked       bool // it has acknowledged a reply
+	lostInRow   int  // replies
 
-// choke is the result of the rotations for one peer.
-type choke struct {
-	allowance    int       // bytes it may request
-	unchokedAt   time.Time // when it last left Choked
-	renewedAt    time.Time // when its current holdTime began
-	waitingSince time.Time // when a rotation first found it with requests and no reply; or zero
+	givesUntil  time.Time // see Earn
+	hoardsUntil time.Time // see Scheduler.noteFirstCopy
+	lossyUntil  time.Time // see Scheduler.NoteLoss
+	solitary    bool      // see Scheduler.markSolitary
 }
 
 // Add registers a peer of the swarm protocol.
@@ -77,7 +57,7 @@ func (s *Scheduler) AddBitswap(serve func()) *Peer {
 }
 
 func (s *Scheduler) add(p *Peer) *Peer {
-	p.state, p.choke.allowance = Served, AllowStart
+	p.allowance = AllowStart
 	s.peers = append(s.peers, p)
 	return p
 }
@@ -93,9 +73,6 @@ func (s *Scheduler) Remove(p *Peer) {
 	}
 }
 
-// State returns the peer's state.
-func (p *Peer) State() PeerState { return p.state }
-
 // SetPathDepth sets how many replies are written at a time. With 0, the duration of the writes decides.
 func (p *Peer) SetPathDepth(depth int) { p.pipeline.path = depth }
 
@@ -106,30 +83,6 @@ func (p *Peer) IsReceiving() bool {
 
 // Queued returns how many requested bytes wait for a turn.
 func (p *Peer) Queued() int { return int(min(p.queued, math.MaxInt)) }
-
-func (p *Peer) becomeChoked() { p.state, p.choke.allowance = Choked, 0 }
-
-// becomeUnchoked grants or renews an allowance.
-func (p *Peer) becomeUnchoked(now time.Time, allowance int) {
-	p.choke.allowance = allowance
-	switch {
-	case p.state == Choked:
-		p.state, p.choke.unchokedAt, p.choke.renewedAt = Waiting, now, now
-		if p.lastTurn.Equal(now) {
-			p.state = Served
-		}
-	case now.Sub(p.choke.renewedAt) >= holdTime:
-		p.choke.renewedAt = now
-	}
-}
-
-// becomeServed records a turn. A choked peer, which still gets nodes and small DAGs, stays choked.
-func (p *Peer) becomeServed(now time.Time) {
-	p.lastTurn = now
-	if p.state == Waiting {
-		p.state = Served
-	}
-}
 
 func (p *Peer) hasRequests() bool { return p.queued > 0 }
 
@@ -161,17 +114,5 @@ func (p *Peer) unshared(now time.Time) (n int) {
 	return n
 }
 
-// Earn credits the peer with size bytes that it has sent us.
-func (p *Peer) Earn(now time.Time, size int) {
-	p.income = income{p.income.at(now) + float64(size), now}
-}
-
-// income is a count of bytes that fades to zero over incomeTime.
-type income struct {
-	size float64
-	asOf time.Time
-}
-
-func (i income) at(now time.Time) float64 {
-	return i.size * max(0, 1-now.Sub(i.asOf).Seconds()/incomeTime.Seconds())
-}
+// Earn records that the peer has sent us new bytes, for which its turns come sooner for a while.
+func (p *Peer) Earn(now time.Time) { p.givesUntil = now.Add(unsharedTime) }

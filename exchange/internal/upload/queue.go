@@ -6,11 +6,14 @@ import (
 	"time"
 )
 
-// unsharedTime is how long a leaf that a peer has not passed on counts against it.
+// unsharedTime is how long a leaf that a peer has not passed on counts against it, and one that it has sent us in its favour.
 const unsharedTime = 10 * time.Second
 
 // partMin is the fewest bytes that are sent of a larger leaf. Any part costs a read of the whole.
 const partMin = 16 << 10
+
+// RedirectsMax is how often a peer is sent elsewhere for the same bytes. Once more, and it would take them for gone.
+const RedirectsMax = 7
 
 // Queue holds one peer's unanswered requests for the blocks of one stock.
 type Queue struct {
@@ -22,8 +25,11 @@ type Queue struct {
 	stock  *Stock
 	leaves []int           // oldest first
 	set    map[int]request // the same
+	parked map[int]request // pulls that wait for more of their leaf
 
+	redirects   map[int]redirects // by leaf
 	firstCopies map[int]time.Time // leaves that no other peer has, and when this one was sent them
+	spreads     bool              // the peer has passed on some of one
 	firstOrder  []int             // the same, oldest first; may hold some that have spread since
 }
 
@@ -31,20 +37,42 @@ type Queue struct {
 type request struct {
 	Leaf       // where its copies are counted
 	offset int // bytes that the peer has already
+
+	// Of a pull:
+	end   int // of its next slice
+	since time.Time
 }
+
+func (r request) isPull() bool { return r.end > 0 }
 
 // Open returns an empty queue for the peer's requests from a stock.
 func (p *Peer) Open(stock *Stock) *Queue {
-	q := &Queue{peer: p, stock: stock, set: make(map[int]request), firstCopies: make(map[int]time.Time)}
+	q := &Queue{
+		peer: p, stock: stock, parked: make(map[int]request), set: make(map[int]request),
+		redirects: make(map[int]redirects), firstCopies: make(map[int]time.Time),
+	}
 	p.queues = append(p.queues, q)
 	return q
 }
 
-// Clear drops a queue's requests, and stops waiting for its written replies to arrive.
+// Clear drops a queue's requests, and stops waiting for its written replies to arrive. Their leaves count as unsent.
 func (s *Scheduler) Clear(q *Queue) {
 	q.RemoveAll()
+	for leaf := range q.firstCopies {
+		q.stock.forgetSlices(leaf)
+	}
+	clear(q.firstCopies)
+
 	for _, r := range slices.Clone(q.peer.replies) {
-		if r.queue == q && r.writeEnded {
+		if r.queue != q {
+			continue
+		}
+		if _, isSlice := r.Slice(); !isSlice && q.peer.protocol == Swarm {
+			for _, leaf := range r.unacked {
+				q.stock.removeCopy(leaf)
+			}
+		}
+		if r.writeEnded {
 			s.finish(r)
 		}
 	}
@@ -59,10 +87,10 @@ func (s *Scheduler) Close(q *Queue) {
 // Len returns the number of queued requests.
 func (q *Queue) Len() int { return len(q.leaves) }
 
-// Has reports whether a leaf is queued.
+// Has reports whether a leaf is queued or parked.
 func (q *Queue) Has(leaf int) bool {
 	_, ok := q.set[leaf]
-	return ok
+	return ok || q.parked[leaf].isPull()
 }
 
 // Add queues a leaf, which must be in stock and not queued yet.
@@ -71,7 +99,7 @@ func (q *Queue) Add(leaf int) { q.AddFrom(leaf, 0) }
 // AddFrom is Add for the bytes from an offset on, which may lie beyond the leaf. The reply may begin earlier.
 func (q *Queue) AddFrom(leaf, offset int) {
 	offset = min(offset, q.stock.Size(leaf)-partMin)
-	q.add(leaf, request{Leaf{q.stock, leaf}, max(0, offset)})
+	q.add(leaf, request{Leaf: Leaf{q.stock, leaf}, offset: max(0, offset)})
 }
 
 // AddAs is Add for a block that is also a leaf of another stock. Its copies are counted there, so
@@ -86,6 +114,12 @@ func (q *Queue) add(leaf int, r request) {
 
 // Remove takes the matching leaves out of the queue and returns them.
 func (q *Queue) Remove(match func(leaf int) bool) (removed []int) {
+	for leaf := range q.parked {
+		if match(leaf) {
+			delete(q.parked, leaf)
+			removed = append(removed, leaf)
+		}
+	}
 	q.leaves = slices.DeleteFunc(q.leaves, func(leaf int) bool {
 		if !match(leaf) {
 			return false
@@ -99,6 +133,12 @@ func (q *Queue) Remove(match func(leaf int) bool) (removed []int) {
 
 // RemoveAll empties the queue and returns its leaves.
 func (q *Queue) RemoveAll() []int { return q.Remove(func(int) bool { return true }) }
+
+// pop removes the first request.
+func (q *Queue) pop() {
+	q.release(q.leaves[0])
+	q.leaves = slices.Delete(q.leaves, 0, 1)
+}
 
 func (q *Queue) release(leaf int) {
 	delete(q.set, leaf)
@@ -126,42 +166,109 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 	p := q.peer
 	if s.isCrowded(p) {
 		if q.hasUnsent() && p.protocol == Swarm {
-			elsewhere = q.Remove(func(leaf int) bool { return q.stock.leaves[leaf].copies > 0 })
+			elsewhere = q.Remove(func(leaf int) bool {
+				queued, ok := q.set[leaf]
+				return ok && s.redirect(q, queued)
+			})
 		}
 		slices.SortStableFunc(q.leaves, q.compareSpread)
 	}
 	if q.Len() == 0 {
-		p.becomeServed(s.now)
+		p.lastTurn = s.now
 		return nil, elsewhere
 	}
 
-	sizeMax := Quantum
-	if !p.Near {
-		sizeMax = s.o.Pace.Reply(Quantum)
-	}
-	n, size := q.fit(sizeMax)
 	small := q.isSmall()
-	offsets := make([]int, n)
-	travels := size
-	for k, leaf := range q.leaves[:n] {
-		offsets[k] = q.set[leaf].offset
-		travels -= offsets[k]
+	if q.set[q.leaves[0]].isPull() {
+		r = s.beginSlice(q)
+	} else {
+		r = s.beginLeaves(q)
 	}
-	r = s.begin(q, q.take(s.now, n), size)
-	r.offsets = offsets
+
+	travels := r.size
+	for _, offset := range r.offsets {
+		travels -= offset
+	}
 	if !p.Near {
 		s.o.Pace.Begin(s.now, travels)
 	}
 
-	// The reply counts against the uplink unless it delays no other. One that needs no turn counts only towards the rate.
+	// The reply counts against the uplink unless it delays no other.
 	if !small && !s.bypassesUplink(p) {
-		s.uplink.Bulk = p.protocol == Swarm && q.stock.isBulk()
-		r.share = s.uplink.Begin(s.now, travels)
-		if s.needsNoTurn(p) {
-			s.uplink.Detach(s.now, r.share)
-		}
+		s.takeShare(r, travels)
 	}
 	return r, elsewhere
+}
+
+// takeShare counts size bytes of a reply against the uplink. One that needs no turn counts only towards the rate.
+func (s *Scheduler) takeShare(r *Reply, size int) {
+	p := r.queue.peer
+	s.uplink.Bulk = p.protocol == Swarm && r.queue.stock.isBulk()
+	if _, ok := r.Slice(); ok {
+		r.share = s.uplink.BeginSlice(s.now, size, p.RTT)
+	} else {
+		r.share = s.uplink.Begin(s.now, size)
+	}
+	if s.needsNoTurn(p) {
+		s.uplink.Detach(s.now, r.share)
+	}
+}
+
+// redirect reports whether to send a request elsewhere, and counts that. A peer that keeps coming back for the same bytes
+// cannot get them from the crowd.
+func (s *Scheduler) redirect(q *Queue, r request) bool {
+	if !s.addsNothing(q, r) {
+		return false
+	}
+	earlier := q.redirects[r.Number]
+	if earlier.end != r.end {
+		earlier = redirects{end: r.end}
+	}
+	if earlier.count == RedirectsMax {
+		return false
+	}
+	earlier.count++
+	q.redirects[r.Number] = earlier
+	return true
+}
+
+// EndRedirects reports, once, that the peer was sent elsewhere and would not be any more.
+func (q *Queue) EndRedirects() bool {
+	if len(q.redirects) == 0 || q.hasUnsent() {
+		return false
+	}
+	clear(q.redirects)
+	return true
+}
+
+// redirects counts how often a peer was sent elsewhere for the bytes before end.
+type redirects struct{ end, count int }
+
+// addsNothing reports whether the next bytes of a request are no news to the crowd: they were sent before, or the peer
+// would keep them to itself.
+func (s *Scheduler) addsNothing(q *Queue, r request) bool {
+	here := r.supply()
+	if !r.isPull() {
+		return here.copies > 0 || here.sent > 0
+	}
+	return here.copies > 0 || r.end > int(here.size-here.spread) || s.now.Before(q.peer.hoardsUntil)
+}
+
+// beginLeaves begins a reply with the queue's first leaves.
+func (s *Scheduler) beginLeaves(q *Queue) *Reply {
+	sizeMax := Quantum
+	if !q.peer.Near {
+		sizeMax = s.o.Pace.Reply(Quantum)
+	}
+	n, size := q.fit(sizeMax)
+	offsets := make([]int, n)
+	for k, leaf := range q.leaves[:n] {
+		offsets[k] = q.set[leaf].offset
+	}
+
+	r := s.begin(q, q.take(s.now, n), size)
+	r.offsets = offsets
+	return r
 }
 
 // isSmall reports whether the requests are for so little that they need not wait for the uplink. Bitswap does not
@@ -198,7 +305,7 @@ func (q *Queue) compareSpread(i, j int) int {
 // fit returns the count and size of the leading leaves that fit sizeMax. The first always does.
 func (q *Queue) fit(sizeMax int) (n, size int) {
 	for _, leaf := range q.leaves[:min(q.Len(), replyBlocksMax)] {
-		if n > 0 && size+q.stock.Size(leaf) > sizeMax {
+		if n > 0 && (size+q.stock.Size(leaf) > sizeMax || q.set[leaf].isPull()) {
 			break
 		}
 		n, size = n+1, size+q.stock.Size(leaf)
@@ -214,16 +321,31 @@ func (q *Queue) take(now time.Time, n int) []int {
 		as := q.set[leaf]
 		q.release(leaf)
 		if q.stock.leaves[leaf].isUnsent() && q.peer.protocol == Swarm {
-			q.firstCopies[leaf] = now
-			q.firstOrder = append(q.firstOrder, leaf)
+			q.addFirstCopy(now, leaf)
 		}
 		as.Stock.addCopy(as.Number)
 	}
 	return taken
 }
 
+func (q *Queue) addFirstCopy(now time.Time, leaf int) {
+	q.unshared(now) // forgets the old ones
+	q.firstCopies[leaf] = now
+	q.firstOrder = append(q.firstOrder, leaf)
+}
+
 // PassedOn records that a leaf has reached a second peer.
-func (q *Queue) PassedOn(leaf int) { delete(q.firstCopies, leaf) }
+func (q *Queue) PassedOn(leaf int) {
+	q.SlicePassedOn(leaf)
+	delete(q.firstCopies, leaf)
+}
+
+// SlicePassedOn records that a slice of a leaf has.
+func (q *Queue) SlicePassedOn(leaf int) {
+	if _, wasFirst := q.firstCopies[leaf]; wasFirst {
+		q.spreads = true
+	}
+}
 
 func (q *Queue) unshared(now time.Time) int {
 	for len(q.firstOrder) > 0 {

@@ -48,6 +48,7 @@ type Reply struct {
 	begun      time.Time
 	size       int // bytes of leaves, which are read whole
 	offsets    []int
+	slice      Slice       // zero unless it answers a pull
 	stuck      int         // the same, if it timed out unwritten
 	unacked    []int       // once the write has ended, updated only when the first of them is acknowledged
 	share      *flow.Reply // of the uplink; nil if it bypasses that
@@ -63,6 +64,9 @@ func (r *Reply) Leaves() []int { return slices.Clone(r.unacked) }
 // Offsets returns the first byte to send of each leaf that the reply began with.
 func (r *Reply) Offsets() []int { return r.offsets }
 
+// Slice returns the part of its one leaf that the reply carries, if it answers a pull.
+func (r *Reply) Slice() (_ Slice, ok bool) { return r.slice, r.slice.End > 0 }
+
 // BeginNodes returns a reply for the nodes of a DAG, which wait for no turn.
 func (s *Scheduler) BeginNodes(q *Queue) *Reply { return s.begin(q, nil, 0) }
 
@@ -75,7 +79,7 @@ func (s *Scheduler) begin(q *Queue, leaves []int, size int) *Reply {
 	r.timeout.Fire = func() { s.expire(r) }
 	s.machines[p.protocol].Set(&r.timeout, s.now.Add(s.timeout(p, size)))
 	p.replies = append(p.replies, r)
-	p.becomeServed(s.now)
+	p.lastTurn = s.now
 	s.writing += size
 	return r
 }
@@ -110,7 +114,7 @@ func (s *Scheduler) expire(r *Reply) {
 	s.becomeLost(r)
 }
 
-// Written ends the write of a reply. missing lists the leaves that the store did not have after all.
+// Written ends the write of a reply. missing lists the leaves that were left out.
 func (s *Scheduler) Written(r *Reply, missing []int, failed bool) {
 	p := r.queue.peer
 	s.becomeWritten(r)
@@ -150,9 +154,6 @@ func (s *Scheduler) Acknowledge(q *Queue, has func(leaf int) bool, rtt time.Dura
 			q.peer.acked = true
 			s.becomeArrived(r, rtt)
 		}
-	}
-	if s.isIdle() && s.now.Sub(s.rotatedAt) >= idleTime {
-		s.Rotate() // the unchoked peers want nothing
 	}
 }
 

@@ -17,7 +17,7 @@ func (b *bed) solitaries(count int) (clients []*client) {
 		c.queue.Add(0)
 		clients = append(clients, c)
 	}
-	b.Rotate()
+	b.Review()
 	b.wait(0)
 	return clients
 }
@@ -40,7 +40,7 @@ func TestACrowdTakesTurnsBesideSolitaryPeers(t *testing.T) {
 	b := newBed(t, 6)
 	b.solitaries(2)
 	clients := b.crowd(3)
-	b.Rotate()
+	b.Review()
 	b.wait(0)
 	b.expectQueued("beside two solitary peers", clients, 1, 2, 2)
 }

@@ -1,15 +1,7 @@
-// Package upload schedules the uplink for both protocols: which peers may request, whose turn it
-// is, and which blocks a turn carries. It knows no wire format and reads no clock.
+// Package upload schedules the uplink for both protocols: how much peers may request, whose turn it is, and which blocks
+// or slices a turn carries. It knows no wire format and reads no clock. Read upload.go first, then queue.go.
 //
-// A Peer is in one of three states:
-//
-//	          unchoked             its turn comes
-//	Choked ─────────────→ Waiting ────────────────→ Served
-//	   ↑                     │                        │
-//	   └─────────────────────┴────────────────────────┘
-//	            a rotation prefers other peers
-//
-// A new peer starts as Served, so that its first request costs no extra round trip.
+// No peer is choked. Peers that give to us, or pass our leaves on, get their turns sooner.
 //
 // A Reply counts against the uplink until the receiver acknowledges it, because a finished write
 // only shows that a buffer accepted it:
@@ -24,17 +16,14 @@
 // that serves as one. For a peer that has not been seen to do so, the end of the write counts instead.
 //
 // Invariants, which Scheduler.Check verifies:
-//  1. A peer is Choked exactly when its allowance is zero.
-//  2. A Waiting peer has had no turn since it was unchoked.
-//  3. A reply that is Writing or Written has a running timeout.
-//  4. The totals of queued and unwritten bytes equal the sums of their parts.
+//  1. A reply that is Writing or Written has a running timeout.
+//  2. The totals of queued and unwritten bytes equal the sums of their parts.
 //
-// Choking follows BEP 3 of BitTorrent, and the choice of leaves BEP 16 (super-seeding).
+// The choice of leaves follows BEP 16 of BitTorrent (super-seeding).
 package upload
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -46,13 +35,16 @@ import (
 // behind large ones.
 const smallSize = 64 << 10
 
+// giverWeight is how many turns a peer that gives to us gets for each of another's. BitTorrent's slots have that ratio.
+const giverWeight = 4
+
 // Protocol is the protocol over which a peer is served. Each has a machine of its own.
 type Protocol uint8
 
 // The protocols.
 const (
 	Swarm   Protocol = iota
-	Bitswap          // cannot choke, invite or redirect, and need not acknowledge
+	Bitswap          // cannot limit or redirect requests, and need not acknowledge
 )
 
 // Options tunes a Scheduler. The zero value works.
@@ -78,17 +70,12 @@ type Scheduler struct {
 
 	lossFoundAt time.Time // when a path last became lossy
 
-	unchokeCount int // slots in the last rotation
-	rotatedAt    time.Time
-	invitedAt    time.Time
-	rotation     alarm.Alarm
-	inviteDue    alarm.Alarm
+	review alarm.Alarm // of the allowances
 }
 
 // machine is how the scheduler gets a protocol's machine to take a step.
 type machine struct {
 	*alarm.Alarms
-	rng                          *rand.Rand
 	uplinkReady, paceReady, turn alarm.Alarm
 }
 
@@ -98,8 +85,8 @@ func New(o Options) *Scheduler {
 		o.WritingSizeMax = 64 << 20
 	}
 	o.Pace = cmp.Or(o.Pace, new(flow.Pace))
-	s := &Scheduler{o: o, inviteDue: wake()}
-	s.rotation.Fire = s.Rotate
+	s := &Scheduler{o: o}
+	s.review.Fire = s.Review
 	return s
 }
 
@@ -107,8 +94,8 @@ func New(o Options) *Scheduler {
 func wake() alarm.Alarm { return alarm.Alarm{Fire: func() {}} }
 
 // Attach registers the machine of a protocol, before any of its peers.
-func (s *Scheduler) Attach(proto Protocol, alarms *alarm.Alarms, rng *rand.Rand) {
-	s.machines[proto] = machine{alarms, rng, wake(), wake(), wake()}
+func (s *Scheduler) Attach(proto Protocol, alarms *alarm.Alarms) {
+	s.machines[proto] = machine{alarms, wake(), wake(), wake()}
 }
 
 // BrakeRate returns how many bytes/s the driver may write to the uplink, or 0 for no limit.
@@ -135,9 +122,6 @@ func (s *Scheduler) Run(proto Protocol) {
 		}
 		p.serve()
 	}
-	if proto == Swarm {
-		s.invite()
-	}
 }
 
 // next returns the peer whose turn it is, or nil if no reply may begin.
@@ -152,17 +136,20 @@ func (s *Scheduler) next() (next *Peer) {
 
 // before reports whether a's turn comes before b's. Peers that lose replies come last.
 func (s *Scheduler) before(a, b *Peer) bool {
-	return cmp.Or(a.lostInRow-b.lostInRow, s.turnOrder(a).Compare(s.turnOrder(b)), a.choke.unchokedAt.Compare(b.choke.unchokedAt)) < 0
+	return cmp.Or(a.lostInRow-b.lostInRow, cmp.Compare(s.claim(b), s.claim(a))) < 0
 }
 
-// turnOrder returns the time of the peer's last turn, plus one turn for each leaf that it has not passed on. A leaf
-// sent to a peer that spreads it reaches the others too.
-func (s *Scheduler) turnOrder(p *Peer) time.Time {
-	rate := s.uplink.Rate()
-	if p.lastTurn.IsZero() || rate == 0 {
-		return p.lastTurn
+// claim returns a peer's claim to the next turn: the seconds since its last, less one turn for each leaf that
+// it has not passed on. A leaf sent to a peer that spreads it reaches the others too.
+func (s *Scheduler) claim(p *Peer) float64 {
+	waited := s.now.Sub(p.lastTurn).Seconds()
+	if s.now.Before(p.givesUntil) {
+		waited *= giverWeight
 	}
-	return p.lastTurn.Add(time.Duration(float64(p.unshared(s.now)) * Quantum / rate * float64(time.Second)))
+	if s.uplink.Rate() == 0 {
+		return waited
+	}
+	return waited - float64(p.unshared(s.now))*Quantum/s.uplink.Rate()
 }
 
 // mayReply reports whether a reply to the peer may begin now.
@@ -176,6 +163,9 @@ func (s *Scheduler) mayReply(p *Peer) bool {
 	}
 	if p.wantsLittle() || s.bypassesUplink(p) || s.isAlone(p) {
 		return true
+	}
+	if p.awaitsSlices() {
+		return false
 	}
 	if s.needsNoTurn(p) || s.mayBeLossy(p) {
 		return true
@@ -213,24 +203,15 @@ func (s *Scheduler) isAlone(p *Peer) bool {
 	return !s.anyBut(p, (*Peer).isActive) && !s.anyBut(p, (*Peer).isInterested)
 }
 
-// isCrowded reports whether other peers compete with p. Under a limit most of them are choked, so
-// their interest counts instead of their requests.
+// isCrowded reports whether other peers compete with p. Under a limit, near peers compete with none.
 func (s *Scheduler) isCrowded(p *Peer) bool {
 	if !s.o.Pace.Limited() {
 		return s.anyBut(p, (*Peer).hasRequests)
 	}
-	competes := func(o *Peer) bool {
-		if o.protocol == Bitswap {
-			return o.hasRequests()
-		}
-		return o.isInterested()
-	}
-	return !p.Near && s.anyBut(p, func(o *Peer) bool { return !o.Near && competes(o) })
+	return !p.Near && s.anyBut(p, func(o *Peer) bool { return !o.Near && o.hasRequests() })
 }
 
 func (s *Scheduler) hasRequests() bool { return slices.ContainsFunc(s.peers, (*Peer).hasRequests) }
-
-func (s *Scheduler) isIdle() bool { return !slices.ContainsFunc(s.peers, (*Peer).isActive) }
 
 // anyBut reports whether f holds for a peer other than p.
 func (s *Scheduler) anyBut(p *Peer, f func(*Peer) bool) bool {

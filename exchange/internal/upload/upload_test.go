@@ -1,12 +1,11 @@
 package upload_test
 
 import (
-	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
+	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
@@ -15,14 +14,15 @@ type bed struct {
 	*upload.Scheduler
 	t      *testing.T
 	alarms alarm.Alarms
+	pace   flow.Pace
 	stock  upload.Stock
 	now    time.Time
 }
 
 func newBed(t *testing.T, leaves int) *bed {
 	b := &bed{t: t, stock: upload.NewStock(leaves), now: time.Unix(1e9, 0)}
-	b.Scheduler = upload.New(upload.Options{})
-	b.Attach(upload.Swarm, &b.alarms, rand.New(rand.NewPCG(1, 2)))
+	b.Scheduler = upload.New(upload.Options{Pace: &b.pace})
+	b.Attach(upload.Swarm, &b.alarms)
 	for i := range leaves {
 		b.stock.Put(i, upload.Quantum)
 	}
@@ -60,7 +60,6 @@ func (c *client) Interested() bool { return true }
 func (c *client) Serve()           { c.reply, _ = c.b.Begin(c.queue) }
 func (c *client) Refuse()          { c.queue.RemoveAll() }
 func (c *client) Allow(int)        {}
-func (c *client) Invite()          {}
 
 // TestReplyStates plays the end of the write (w), the acknowledgement (a) and the timeout (t) in
 // every order.
@@ -124,28 +123,33 @@ func TestCostOfAcknowledgement(t *testing.T) {
 	}
 }
 
-// TestPeerStates follows a peer that arrives when all places are taken.
-func TestPeerStates(t *testing.T) {
-	b := newBed(t, 7)
-	for i := range 6 {
-		b.client().queue.Add(i)
+func TestGiversGetMoreTurns(t *testing.T) {
+	const peers, leaves = 12, 100
+	b := newBed(t, leaves)
+	b.pace.Set(10 * upload.Quantum)
+	var clients []*client
+	for range peers {
+		c := b.client()
+		for i := range leaves {
+			b.stock.AddHolder(i)
+			c.queue.Add(i)
+		}
+		clients = append(clients, c)
 	}
-	b.Rotate()
-	c := b.client()
-	b.Rotate()
-	var states []upload.PeerState
-	for range 200 {
-		states = append(states, c.State())
-		if c.reply != nil {
-			break
-		}
-		if c.State() == upload.Waiting && c.queue.Len() == 0 {
-			c.queue.Add(6)
-		}
+
+	for range leaves {
+		clients[0].Earn(b.now)
 		b.wait(100 * time.Millisecond)
+		for _, c := range clients {
+			if c.reply != nil {
+				b.Written(c.reply, nil, false)
+				b.Acknowledge(c.queue, func(int) bool { return true }, 0)
+				c.reply = nil
+			}
+		}
 	}
-	want := []upload.PeerState{upload.Choked, upload.Waiting, upload.Served}
-	if states = slices.Compact(states); !slices.Equal(states, want) {
-		t.Errorf("states %v, want %v", states, want)
+	giver, taker := leaves-clients[0].queue.Len(), leaves-clients[peers-1].queue.Len()
+	if taker == 0 || giver < 2*taker {
+		t.Errorf("a giver has had %d turns and another peer %d, want some for both, and twice as many for the giver", giver, taker)
 	}
 }
