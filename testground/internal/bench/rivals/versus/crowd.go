@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,23 +24,59 @@ const (
 	crowdRTT     = 50 * time.Millisecond
 	crowdUp      = 20e6  // bits/s of each, the one that has it included
 	crowdDown    = 100e6 // bits/s
-	crowdTimeMax = 1.25  // times what the seed needs to send it once
 	crowdPingMax = 100   // ms more than on an idle line
 )
 
-// crowd has peers fetch a file at the same time that one of them has, each in a network of its own.
-func (v *versus) crowd(ctx context.Context) error {
-	path := filepath.Join(v.dir, "crowd")
-	if err := writeFile(path, crowdSize, 4); err != nil {
-		return err
+// torrentName is the name of libtorrent's samples.
+const torrentName = "libtorrent"
+
+// crowdCase is a file and the lines of its crowd.
+type crowdCase struct {
+	size  int64 // bytes
+	line  fabric.Line
+	goal  float64 // times the seed's upload of one copy, or if mixed the time of the older program alone
+	mixed bool    // every second reader runs the older program
+}
+
+func (c crowdCase) String() string {
+	text := fmt.Sprintf("%s, %g Mbit/s up, queues of %s, %g %% of loss", sizeName(c.size), float64(c.line.Up)/1e6, c.line.Queue, 100*c.line.Loss)
+	if c.mixed {
+		return "half older, " + text
 	}
-	defer os.Remove(path)
-	for i, text := range strings.Split(v.queues, ",") {
+	return text
+}
+
+// crowdCases lists a large file for each length of queue. The first length also gets a small file, and a lossy line.
+func (v *versus) crowdCases() (cases []crowdCase, _ error) {
+	for text := range strings.SplitSeq(v.queues, ",") {
 		queue, err := time.ParseDuration(text)
 		if err != nil {
-			return fmt.Errorf("-queues: %w", err)
+			return nil, fmt.Errorf("-queues: %w", err)
 		}
-		err = v.crowdBehind(ctx, queue, path, i == 0 && !v.table.paired)
+		cases = append(cases, crowdCase{size: crowdSize, line: fabric.Line{Up: crowdUp, Down: crowdDown, Queue: queue}, goal: 1.25})
+	}
+
+	queue := cases[0].line.Queue
+	small := crowdCase{size: 12 << 20, line: fabric.Line{Up: 5e6, Down: crowdDown, Queue: queue}, goal: 1.3}
+	lossy := crowdCase{size: crowdSize, line: fabric.Line{Up: crowdUp, Down: crowdDown, Queue: queue, Loss: 0.005}, goal: 1.5}
+	cases = append(cases, small, lossy)
+	if v.table.paired {
+		cases = append(cases, crowdCase{size: small.size, line: small.line, goal: 1.1, mixed: true})
+	}
+	return cases, nil
+}
+
+// crowd has peers fetch a file at the same time that one of them has, each in a network of its own.
+func (v *versus) crowd(ctx context.Context) error {
+	cases, err := v.crowdCases()
+	if err != nil {
+		return err
+	}
+	for i, c := range cases {
+		if !v.rows.MatchString(c.String()) {
+			continue
+		}
+		err := v.crowdRows(ctx, c, i == 0)
 		if _, none := errors.AsType[*netns.UnavailableError](err); none {
 			v.table.note("The swarm rows are missing: %v.", err)
 			return nil
@@ -48,46 +85,73 @@ func (v *versus) crowd(ctx context.Context) error {
 			return err
 		}
 	}
-	v.table.note("Swarm: each program's default chunks; every peer is connected to every other by TCP, in network namespaces, with %s round trip, %g Mbit/s up and %g down. The ping goes from the seed to an idle host; the figure is its 95th percentile less the round trip. Kubo's usual way is `cat`, its best `pin add`, each tried once. Baseline: the seed's time to send one copy (computed).",
-		crowdRTT, crowdUp/1e6, crowdDown/1e6)
+
+	v.table.note("Swarm: every peer is connected to every other by TCP, in network namespaces, with %s round trip and %g Mbit/s down. The ping goes from the seed to an idle host; the figure is its 95th percentile less the round trip. Kubo's `pin add` is tried once. libtorrent (%s) has pieces of 256 KiB, and the others their default chunks. Baseline: the seed's time to send one copy (computed).",
+		crowdRTT, crowdDown/1e6, cmp.Or(libtorrentVersion(ctx), "missing: install python3-libtorrent"))
 	return nil
 }
 
-// crowdBehind adds the rows for one length of queue.
-func (v *versus) crowdBehind(ctx context.Context, queue time.Duration, path string, withKubo bool) (err error) {
+// crowdRows adds the rows of one case. Kubo needs minutes, so it runs once, in the first.
+func (v *versus) crowdRows(ctx context.Context, c crowdCase, isFirst bool) (err error) {
+	path := filepath.Join(v.dir, "crowd")
+	if err := writeFile(path, c.size, 4); err != nil {
+		return err
+	}
+	defer os.Remove(path)
+
 	lab, err := netns.Open(netns.Options{Hosts: crowdPeers + 2, Latency: func(_, _ int) time.Duration { return crowdRTT / 2 }})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, lab.Close()) }()
 	for _, h := range lab.Hosts() {
-		h.SetLine(fabric.Line{Up: crowdUp, Down: crowdDown, Queue: queue})
+		h.SetLine(c.line)
 	}
-	bound := crowdSize * bitsPerByte / crowdUp
-	r := score.Row{What: fmt.Sprintf("swarm of %d, %s from one seed, last peer, queues of %s", crowdPeers, sizeName(crowdSize), queue), Unit: "s", Goal: score.AtMost(crowdTimeMax * bound), Baseline: bound}
-	ping := score.Row{What: "added ping delay meanwhile", Unit: "ms", Goal: score.AtMost(crowdPingMax)}
-	for range v.n {
-		err := v.crowdOnce(ctx, lab, v.ours, get, path, &r.Ours, &ping.Ours)
-		if err == nil && v.table.paired {
-			err = v.crowdOnce(ctx, lab, v.kubo, get, path, r.Others.Of(usualWay), ping.Others.Of(usualWay))
+
+	bound := float64(c.size*bitsPerByte) / float64(c.line.Up)
+	took := score.Row{What: c.String(), Unit: "s", Goal: score.AtMost(c.goal * bound), Baseline: bound, Rival: torrentName}
+	ping := score.Row{What: "added ping delay meanwhile", Unit: "ms", Goal: score.AtMost(crowdPingMax), Rival: torrentName}
+	ours := []side{v.ours}
+	if c.mixed {
+		ours = append(ours, v.kubo)
+		took.Goal, took.Rival = score.AtMost(c.goal).Times(), usualWay
+	}
+
+	for round := range v.n {
+		if err := v.crowdOnce(ctx, lab, ours, get, path, &took.Ours, &ping.Ours); err != nil {
+			return err
+		}
+
+		switch {
+		case !strings.Contains(v.rivals, "kubo"):
+		case v.table.paired:
+			err = v.crowdOnce(ctx, lab, []side{v.kubo}, get, path, took.Others.Of(usualWay), ping.Others.Of(usualWay))
+		case isFirst && round == 0:
+			err = v.crowdOnce(ctx, lab, []side{v.kubo}, pin, path, took.Others.Of(usualWay), ping.Others.Of(usualWay))
 		}
 		if err != nil {
 			return err
 		}
+
+		if !c.mixed && strings.Contains(v.rivals, torrentName) && libtorrentVersion(ctx) != "" {
+			last, err := v.torrentCrowd(ctx, lab.Hosts()[:crowdPeers+1], path)
+			if err != nil {
+				return err
+			}
+			took.Others.Of(torrentName).Add(last.Seconds())
+			v.logf("  swarm %s: %.1f s", torrentName, last.Seconds())
+		}
 	}
-	if withKubo {
-		err = errors.Join(v.crowdOnce(ctx, lab, v.kubo, cat, path, r.Others.Of(usualWay), ping.Others.Of(usualWay)), v.crowdOnce(ctx, lab, v.kubo, pin, path, r.Others.Of(bestWay), ping.Others.Of(bestWay)))
-	}
-	v.table.add(r, ping)
-	return err
+	v.table.crowds = append(v.table.crowds, took, ping)
+	return nil
 }
 
-// crowdOnce starts a crowd, and adds to took what the last of it needed, and to delay what it cost
-// a ping.
-func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, path string, took, delay *score.Sample) (err error) {
+// crowdOnce starts a crowd whose peers run the sides in turn, beginning with the seed. It adds the last reader's time
+// to took, and the rise of a ping to delay.
+func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, sides []side, w way, path string, took, delay *score.Sample) (err error) {
 	peers := make([]external.Daemon, 0, crowdPeers+1)
-	for _, h := range lab.Hosts()[:crowdPeers+1] {
-		p, done, err2 := v.start(ctx, s, place{on: h.Do, listen: fmt.Sprintf("/ip4/%s/tcp/4001", h.Addr())})
+	for i, h := range lab.Hosts()[:crowdPeers+1] {
+		p, done, err2 := v.start(ctx, sides[i%len(sides)], place{on: h.Do, listen: fmt.Sprintf("/ip4/%s/tcp/4001", h.Addr())})
 		if err2 != nil {
 			return err2
 		}
@@ -99,7 +163,7 @@ func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, p
 		}
 		peers = append(peers, p)
 	}
-	cid, err := command(ctx, peers[0], s.add, path)
+	cid, err := command(ctx, peers[0], sides[0].add, path)
 	if err != nil {
 		return err
 	}
@@ -139,8 +203,8 @@ func (v *versus) crowdOnce(ctx context.Context, lab *netns.Lab, s side, w way, p
 		return err
 	}
 	delay.Add(float64((rtt - crowdRTT).Milliseconds()))
-	copies := float64(lab.Hosts()[0].Traffic().BytesOut-before.BytesOut) / crowdSize
+	sent := (lab.Hosts()[0].Traffic().BytesOut - before.BytesOut) >> 20
 	took.Add(slices.Max(times))
-	v.logf("  swarm %s %s: %.1f s, the first after %.1f s, ping %s; the seed sent %.2f copies in packets", s.name, w("", "")[0][0], slices.Max(times), slices.Min(times), rtt.Round(time.Millisecond), copies)
+	v.logf("  swarm %s %s: %.1f s, the first after %.1f s, ping %s; the seed sent %d MiB of packets", sides[0].name, w("", "")[0][0], slices.Max(times), slices.Min(times), rtt.Round(time.Millisecond), sent)
 	return nil
 }

@@ -1,4 +1,4 @@
-// Command versus benchmarks p2pnode against Kubo, croc, Syncthing, rsync and curl, and prints Markdown tables. They do the
+// Command versus benchmarks p2pnode against Kubo, croc, libtorrent, Syncthing, rsync and curl, and prints Markdown tables. They do the
 // same work in turn, with new repos each time. In the parent folder:
 //
 //	go run ./versus                          all that this machine can run
@@ -51,8 +51,8 @@ type versus struct {
 	idle       time.Duration // before a daemon counts as idle
 	wan        wide
 	queues     string        // of the routers in a swarm
-	rows       regexp.Regexp // selects among those of links, lines, neighbour and gateway
-	rivals     string        // on links
+	rows       regexp.Regexp // selects among those of links, lines, neighbour, crowd and gateway
+	rivals     string        // on links and in crowds
 	linkMiB    int64
 	cells      []int // seeds of lines
 	together   int   // cells that run at once
@@ -120,8 +120,8 @@ func run(ctx context.Context, args []string) error {
 	flags.Float64Var(&v.wan.mbit, "wan-mbit", 100, "rate of the wide area in Mbit/s")
 	flags.StringVar(&v.queues, "queues", "100ms,50ms,300ms,500ms", "lengths of the routers' queues in a swarm; Kubo, which needs minutes, gets only the first")
 	flags.Int64Var(&v.linkMiB, "link-size", 20, "size in MiB of the file that is sent over links")
-	flags.TextVar(&v.rows, "rows", regexp.MustCompile(""), "`regexp` that selects the rows of links, lines, neighbour and gateway")
-	flags.StringVar(&v.rivals, "rivals", "bbr,croc,kubo,syncthing", "rivals on links")
+	flags.TextVar(&v.rows, "rows", regexp.MustCompile(""), "`regexp` that selects the rows of links, lines, neighbour, crowd and gateway")
+	flags.StringVar(&v.rivals, "rivals", "bbr,croc,kubo,syncthing,libtorrent", "rivals on links and in crowds")
 	cells := flags.String("cells", "1-60", "`seeds` of the cells of lines, such as 7 or 1-20,33")
 	flags.IntVar(&v.together, "together", 8, "number of cells of lines that run at once")
 	if err := flags.Parse(args); err != nil {

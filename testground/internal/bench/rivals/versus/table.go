@@ -36,6 +36,7 @@ type table struct {
 	sends  []score.Row // beside croc
 	lives  []score.Row // beside Syncthing and rsync
 	links  []score.Row // beside plain TCP and all rivals
+	crowds []score.Row // beside libtorrent and Kubo
 	serves []score.Row // beside Kubo and nginx
 	lines  []lineRow   // beside curl
 	notes  []string
@@ -55,14 +56,10 @@ func (t *table) markdown(heading string) string {
 	}
 	kubo := report.NewTable("Measurement", "Unit", "p2pnode", rival+", usual way", rival+", best way", "p2pnode ÷ "+rival, "Goal", "Baseline", "")
 	for _, r := range t.rows {
-		plain := "–"
-		if r.Baseline > 0 {
-			plain = report.Figure(r.Baseline)
-		}
 		if t.paired && r.Goal.IsRatio() {
 			r.Goal = score.Goal{}
 		}
-		kubo.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of(usualWay).String(), r.Others.Of(bestWay).String(), r.Ratio(), r.Goal.String(), plain, r.Verdict())
+		kubo.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of(usualWay).String(), r.Others.Of(bestWay).String(), r.Ratio(), r.Goal.String(), baselineCell(r), r.Verdict())
 	}
 	croc := report.NewTable("Measurement", "Unit", "p2pnode", sender, "p2pnode ÷ "+sender, "Goal", "")
 	for _, r := range t.sends {
@@ -79,6 +76,10 @@ func (t *table) markdown(heading string) string {
 	for _, r := range t.links {
 		of := func(name string) string { return r.Others.Of(name).String() }
 		links.Add(r.What, r.Unit, r.Ours.String(), of("bbr"), of("croc"), of("syncthing"), of("kubo"), r.Ratio(), r.Goal.String(), r.Verdict())
+	}
+	crowds := report.NewTable(fmt.Sprintf("The last of %d readers", crowdPeers), "Unit", "p2pnode", torrentName, rival, "Ratio", "Goal", "Baseline", "")
+	for _, r := range t.crowds {
+		crowds.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of(torrentName).String(), r.Others.Of(usualWay).String(), r.Ratio(), r.Goal.String(), baselineCell(r), r.Verdict())
 	}
 	lines := report.NewTable("Cell", "Line and download", "p2pnode", "curl", "Goal, at most", "")
 	for _, r := range t.lines {
@@ -98,7 +99,14 @@ func (t *table) markdown(heading string) string {
 	if len(t.notes) > 0 {
 		legend += "\n- " + strings.Join(t.notes, "\n- ") + "\n"
 	}
-	return heading + kubo.String() + croc.String() + live.String() + links.String() + lines.String() + gateway.String() + legend
+	return heading + kubo.String() + croc.String() + live.String() + links.String() + crowds.String() + lines.String() + gateway.String() + legend
+}
+
+func baselineCell(r score.Row) string {
+	if r.Baseline == 0 {
+		return "–"
+	}
+	return report.Figure(r.Baseline)
 }
 
 // heading says what was measured, where and how.
