@@ -40,6 +40,9 @@ func (a *Env) applyWait(cmd *cobra.Command) error {
 	if err != nil {
 		return nil // it transfers nothing
 	}
+	if once, err := cmd.Flags().GetBool("once"); err == nil && !once {
+		return nil // a running follower retries by itself
+	}
 	if limit < 0 {
 		return Usage("invalid --wait %q: use a duration such as 10m, or 0", limit)
 	}
