@@ -59,6 +59,7 @@ var documentLayers = map[string]string{
 	"undo":            "history marker state rules core edit richtext",
 	"migrate":         "history marker state rules core edit richtext",
 	"fork":            "history state core edit richtext",
+	"absorb":          "history marker state core edit cursor richtext",
 	"correction":      "state core edit undo migrate",
 	"compact/witness": "history rules rules/version1 core edit",
 	"compact/voting":  "history rules rules/version2 core edit",
