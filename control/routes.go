@@ -220,6 +220,9 @@ func (s *server) memberRoutes() []route {
 		{"GET", "workspace/trash", s.events(s.onWorkspace(workspaceTrash))},
 		{"POST", "workspace/restore", s.events(s.onWorkspace(workspaceRestore))},
 		{"POST", "workspace/purge", s.events(s.onWorkspace(workspacePurge))},
+		// api_workspace_twins.go
+		{"GET", "workspace/twins", s.events(s.onWorkspace(workspaceTwins))},
+		{"POST", "workspace/merge", s.events(s.onWorkspace(workspaceMerge))},
 		// api_workspace_about.go
 		{"GET", "workspace/title", s.events(s.onWorkspace(workspaceTitle))},
 		{"POST", "workspace/title", s.events(s.onWorkspace(workspaceSetTitle))},

@@ -30,7 +30,7 @@ func workspaceExampleSetup(command string) []string {
 		return []string{served, `p2pnode workspace keeper add acme MULTIADDR`}
 	case "join":
 		return []string{noDaemon, `p2pnode --repo "$REMOTE" workspace create joined`, `TICKET=p2pnode --repo "$REMOTE" workspace share joined`}
-	case "rename", "delete", "creator":
+	case "rename", "delete", "creator", "merge":
 		return append(acme, `p2pnode workspace add acme plan`)
 	case "trash", "restore", "purge":
 		return append(acme, `p2pnode workspace add acme plan`, `p2pnode workspace delete acme plan`)

@@ -76,9 +76,9 @@ func (w *Workspace) resolveExisting(ctx context.Context, l *workspace.Listing, n
 	return id, err
 }
 
-// resolveInTrash returns the document in the trash with a name or ID.
+// resolveInTrash returns the document in the trash with a name or ID. A name finds a page before its merged twins.
 func (w *Workspace) resolveInTrash(ctx context.Context, l *workspace.Listing, nameOrID string) (commit.ID, error) {
-	ids := l.Named(nameOrID)
+	ids := slices.DeleteFunc(l.Named(nameOrID), func(id commit.ID) bool { return w.isInTrash(ctx, l, l.MergedInto(id)) })
 	if id, notID := stored.ParseID(nameOrID); notID == nil {
 		ids = []commit.ID{id}
 	}
@@ -139,7 +139,12 @@ func (w *Workspace) enterDeletion(ctx context.Context, l *workspace.Listing, nam
 	if _, deleted := l.Deletion(id); deleted && w.me().Role >= commit.Write {
 		return nil
 	}
-	return w.EditIndex(ctx, func(tx *crdt.Tx) { workspace.Delete(tx, id, rand.Int64()) })
+	docs := withMerged(l, func(twin commit.ID) bool { return w.isInUse(l, twin) }, id)
+	return w.EditIndex(ctx, func(tx *crdt.Tx) {
+		for _, doc := range docs {
+			workspace.Delete(tx, doc, rand.Int64())
+		}
+	})
 }
 
 // Restore takes a document, given by its name or ID, out of the trash of all members.
@@ -171,10 +176,16 @@ func (w *Workspace) removeDeletion(ctx context.Context, l *workspace.Listing, id
 	if w.isInUse(l, id) {
 		return nil
 	}
-	if err := w.checkFree(l, entryOf(l, id).Name); err != nil {
+	if err := w.checkFree(l, entryOf(l, id).Name); err != nil && !w.isMerged(l, id) {
 		return fmt.Errorf("rename one of them first: %w", err)
 	}
-	return w.EditIndex(ctx, func(tx *crdt.Tx) { workspace.Restore(tx, id) })
+
+	docs := withMerged(l, func(twin commit.ID) bool { return w.isInTrash(ctx, l, twin) && !w.lacks(ctx, twin) }, id)
+	return w.EditIndex(ctx, func(tx *crdt.Tx) {
+		for _, doc := range docs {
+			workspace.Restore(tx, doc)
+		}
+	})
 }
 
 // Purge destroys documents in the trash, given by their names or IDs, for all members and keepers.

@@ -87,7 +87,7 @@ func (a Entry) Compare(b Entry) int {
 func (w *Workspace) Docs(ctx context.Context) (list []Entry, err error) {
 	err = w.Call(ctx, "list", func(_ context.Context, l *workspace.Listing) error {
 		for _, id := range l.IDs() {
-			if w.isInUse(l, id) {
+			if w.isShown(l, id) {
 				list = append(list, entryOf(l, id))
 			}
 		}
@@ -205,11 +205,11 @@ func (w *Workspace) EditIndex(ctx context.Context, f func(*crdt.Tx)) error {
 	return err
 }
 
-// resolve returns the document with a name or ID, or ErrUnknown. Only its ID finds a deleted one.
+// resolve returns the document with a name or ID, or ErrUnknown. Only its ID finds a deleted or merged one.
 func (w *Workspace) resolve(l *workspace.Listing, nameOrID string) (commit.ID, error) {
 	var ids []commit.ID
 	if id, notID := stored.ParseID(nameOrID); notID != nil {
-		ids = slices.DeleteFunc(l.Named(nameOrID), func(id commit.ID) bool { return !w.isInUse(l, id) })
+		ids = w.named(l, nameOrID)
 	} else if l.Has(id) || w.space.doc(id) != nil {
 		ids = append(ids, id)
 	}

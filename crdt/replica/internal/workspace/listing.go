@@ -18,6 +18,7 @@ import (
 // counts as absent.
 //
 //	docs/ID/name         the document's name, if it has one
+//	docs/ID/merged       the document into which it was merged
 //	kept/ID/DEVICE       the device's last commit in the document, as its remover had it
 //	kept/ID/COMMIT       the generation of that commit; release 0.5.0 enters none
 //	$p2pnode.trash/ID    the document's Deletion
@@ -25,11 +26,12 @@ import (
 //
 // Release 0.5.0 lets an app use any other key, so the later ones have a prefix that no app has chosen.
 const (
-	keyDocs  = "docs"
-	keyName  = "name"
-	keyKept  = "kept"
-	keyTrash = "$p2pnode.trash"
-	keyTitle = "$p2pnode.title"
+	keyDocs   = "docs"
+	keyName   = "name"
+	keyMerged = "merged"
+	keyKept   = "kept"
+	keyTrash  = "$p2pnode.trash"
+	keyTitle  = "$p2pnode.title"
 )
 
 // Keys returns the keys of an index that only this package may edit.
@@ -42,6 +44,8 @@ type Listing struct {
 	named map[string][]commit.ID // by the name in NFC
 	last  map[string]any         // the map under keyKept; replaced, never modified
 	trash map[commit.ID]Deletion
+	pages map[commit.ID]commit.ID   // of the merged twins
+	twins map[commit.ID][]commit.ID // the reverse
 }
 
 // ListingOf reads the content of an index.
@@ -136,6 +140,8 @@ func (l *Listing) Update(index *crdt.Doc, t Touched) {
 func (l *Listing) enterAll(index *crdt.Doc) {
 	l.names = make(map[commit.ID]string)
 	l.named = make(map[string][]commit.ID)
+	l.pages = make(map[commit.ID]commit.ID)
+	l.twins = make(map[commit.ID][]commit.ID)
 	docs, _ := index.Get(keyDocs)
 	for key, entry := range mapOf(docs) {
 		if id, ok := parseID(key); ok {
@@ -147,6 +153,7 @@ func (l *Listing) enterAll(index *crdt.Doc) {
 func (l *Listing) enter(id commit.ID, entry any) {
 	name, _ := mapOf(entry)[keyName].(string)
 	l.names[id] = name
+	l.enterMerge(id, entry)
 	if key := norm.NFC.String(name); key != "" {
 		l.named[key] = append(l.named[key], id)
 	}
@@ -155,6 +162,7 @@ func (l *Listing) enter(id commit.ID, entry any) {
 func (l *Listing) remove(id commit.ID) {
 	key := norm.NFC.String(l.names[id])
 	delete(l.names, id)
+	l.removeMerge(id)
 	l.named[key] = slices.DeleteFunc(l.named[key], func(other commit.ID) bool { return other == id })
 	if len(l.named[key]) == 0 {
 		delete(l.named, key)

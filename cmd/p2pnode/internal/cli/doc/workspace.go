@@ -19,6 +19,7 @@ func workspaceCommand(a *app) *cobra.Command {
 	cmd.AddCommand(workspaceListCommands(a)...)
 	cmd.AddCommand(workspaceChangeCommands(a)...)
 	cmd.AddCommand(workspaceTrashCommands(a)...)
+	cmd.AddCommand(workspaceTwinCommands(a)...)
 	cmd.AddCommand(workspaceAboutCommands(a)...)
 	cmd.AddCommand(workspaceMemberCommands(a)...)
 	return cmd

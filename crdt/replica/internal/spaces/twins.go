@@ -1,0 +1,182 @@
+package spaces
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
+)
+
+// A merged twin stays in use, since an absent member may have edited it. It only leaves the list and gives up its name.
+
+// isMerged reports whether a page in use stands for a document.
+func (w *Workspace) isMerged(l *workspace.Listing, id commit.ID) bool {
+	page := l.MergedInto(id)
+	return l.Has(page) && w.isInUse(l, page)
+}
+
+// isShown reports whether a document appears in the list, and holds its name.
+func (w *Workspace) isShown(l *workspace.Listing, id commit.ID) bool {
+	return w.isInUse(l, id) && !w.isMerged(l, id)
+}
+
+// named returns the documents that hold a name, sorted.
+func (w *Workspace) named(l *workspace.Listing, name string) []commit.ID {
+	return slices.DeleteFunc(l.Named(name), func(id commit.ID) bool { return !w.isShown(l, id) })
+}
+
+// withMerged appends to some pages their merged twins that are wanted, and the twins of those.
+func withMerged(l *workspace.Listing, isWanted func(commit.ID) bool, pages ...commit.ID) []commit.ID {
+	for i := 0; i < len(pages); i++ {
+		for _, twin := range l.MergedTwins(pages[i]) {
+			if isWanted(twin) {
+				pages = append(pages, twin)
+			}
+		}
+	}
+	return pages
+}
+
+// family returns the page that stands for a document in use, and all twins of that page. Each precedes those that were
+// merged into it, whose receipts it brings along.
+func (w *Workspace) family(l *workspace.Listing, id commit.ID) (page commit.ID, twins []commit.ID) {
+	for w.isMerged(l, id) {
+		id = l.MergedInto(id)
+	}
+	shown := w.named(l, l.Name(id))
+	if len(shown) == 0 {
+		shown = []commit.ID{id}
+	}
+	all := withMerged(l, func(twin commit.ID) bool { return w.isInUse(l, twin) }, shown...)
+	return all[0], all[1:]
+}
+
+// Twin is a document that awaits a merge.
+// replica.Twin documents it.
+type Twin struct {
+	ID   commit.ID
+	Page Entry
+}
+
+// Twins returns the documents that await a merge, in the order of their pages.
+func (w *Workspace) Twins(ctx context.Context) (list []Twin, err error) {
+	docs, err := w.Docs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = w.Call(ctx, "list the twins of", func(ctx context.Context, l *workspace.Listing) error {
+		for _, d := range docs {
+			page, twins := w.family(l, d.ID)
+			if page != d.ID {
+				continue
+			}
+			for _, twin := range twins {
+				if !w.isMerged(l, twin) || !w.hasAbsorbed(ctx, page, twin) {
+					list = append(list, Twin{twin, d})
+				}
+			}
+		}
+		return ctx.Err()
+	})
+	return list, err
+}
+
+// hasAbsorbed is false too if this device cannot tell. A merge then says why.
+func (w *Workspace) hasAbsorbed(ctx context.Context, pageID, twinID commit.ID) (has bool) {
+	page, twin := w.local(ctx, pageID), w.local(ctx, twinID)
+	if page == nil || twin == nil {
+		return false
+	}
+	err := twin.stored.WithCopy(ctx, func(core *crdt.Doc) error {
+		return page.stored.UseSealed(ctx, func(s *stored.State) (err error) {
+			has, err = s.Core.HasAbsorbed(core)
+			return err
+		})
+	})
+	return has && err == nil
+}
+
+// Conflict is a value that both a page and its twin have changed.
+// replica.Conflict documents it.
+type Conflict struct {
+	Twin commit.ID
+	Path []string
+}
+
+// Merge merges all twins of a document, given by its name or ID, and returns their page.
+func (w *Workspace) Merge(ctx context.Context, nameOrID string) (page Entry, conflicts []Conflict, err error) {
+	err = w.Call(ctx, fmt.Sprintf("merge %q in", nameOrID), func(ctx context.Context, l *workspace.Listing) error {
+		id, err := w.resolve(l, nameOrID)
+		if err != nil {
+			return err
+		}
+		if !w.isInUse(l, id) {
+			return fmt.Errorf("it is deleted; restore it first: %w", store.ErrUnknown)
+		}
+
+		id, twins := w.family(l, id)
+		page = entryOf(l, id)
+		for _, twin := range twins {
+			paths, err := w.absorb(ctx, page.ID, twin)
+			if err != nil {
+				return err
+			}
+			for _, path := range paths {
+				conflicts = append(conflicts, Conflict{twin, path})
+			}
+
+			// The page is written first, so a crash leaves the twin in the list.
+			if l.MergedInto(twin) == page.ID {
+				continue
+			}
+			if err := w.EditIndex(ctx, func(tx *crdt.Tx) { workspace.SetMerged(tx, twin, page.ID) }); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return page, conflicts, err
+}
+
+// absorb gives a page what it lacks of a twin.
+func (w *Workspace) absorb(ctx context.Context, pageID, twinID commit.ID) (conflicts [][]string, _ error) {
+	if w.hasAbsorbed(ctx, pageID, twinID) {
+		return nil, nil
+	}
+	twin, err := w.awaitLatest(ctx, twinID)
+	if err != nil {
+		return nil, err
+	}
+	page, err := w.awaitLatest(ctx, pageID)
+	if err != nil {
+		return nil, err
+	}
+	core, err := twin.stored.OpenCopy(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	absorb := func(s *stored.State) (err error) {
+		conflicts, err = s.Core.Absorb(core)
+		return err
+	}
+	_, err = WhenReleased(ctx, page, func() ([]commit.ID, error) { return page.stored.Edit(ctx, "", absorb) })
+	return conflicts, err
+}
+
+// awaitLatest is await with the edits of the connected members, since concurrent merges of different versions repeat texts.
+func (w *Workspace) awaitLatest(ctx context.Context, id commit.ID) (*Doc, error) {
+	_, err := w.await(ctx, id)
+	d := w.space.doc(id)
+	if err != nil || d == nil {
+		return nil, fmt.Errorf("open %s: %w", id, cmp.Or(err, errGone))
+	}
+	d.members.PullBriefly(ctx)
+	return d, nil
+}

@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
+)
+
+// Twin is a document that has the name of another, or has changed since it was merged into that.
+type Twin struct {
+	ID   commit.ID
+	Page WorkspaceDoc // the one that the name opens
+}
+
+// Twins returns the documents that await [Workspace.Merge], sorted by their pages. It reads every merged twin and its page.
+func (w *Workspace) Twins(ctx context.Context) ([]Twin, error) {
+	list, err := w.inner.Twins(ctx)
+	return convert(list, func(t spaces.Twin) Twin { return Twin{t.ID, exportEntry(t.Page)} }), err
+}
+
+// Conflict is a value that both a page and its twin have changed. The page has kept its own register, or has both versions
+// of a text or list.
+type Conflict struct {
+	Twin commit.ID
+	Path []string // as for Doc.Get
+}
+
+// Merged is the outcome of [Workspace.Merge].
+type Merged struct {
+	Page      WorkspaceDoc
+	Conflicts []Conflict // of this call
+}
+
+// Merge gives a page the content of all its twins, which then leave [Workspace.Docs]. It takes their name, or the ID of any
+// of them. A merged twin still opens by its ID and takes edits, which the next call brings over.
+//
+// It needs the write role unless nothing is due, and no network if the documents are here. After an error, repeat it.
+func (w *Workspace) Merge(ctx context.Context, nameOrID string) (Merged, error) {
+	page, conflicts, err := w.inner.Merge(ctx, nameOrID)
+	return Merged{exportEntry(page), convert(conflicts, func(c spaces.Conflict) Conflict { return Conflict(c) })}, err
+}

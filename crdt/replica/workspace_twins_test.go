@@ -1,0 +1,188 @@
+package replica_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+)
+
+// jot puts a word at the start of a text and a list, and counts it.
+func jot(word string) func(*crdt.Tx) {
+	return func(tx *crdt.Tx) {
+		tx.Text("text").Insert(0, word)
+		tx.List("list").Insert(0, word)
+		tx.Counter("count").Add(1)
+	}
+}
+
+func online(people ...*person) {
+	for _, p := range people {
+		p.SetOnline(true)
+	}
+	moment()
+}
+
+// twins has people create "today" while apart, and returns the IDs in order. The page has "a", the next "b", and so on.
+func (o *firm) twins(people ...*person) (ids []string) {
+	offline(people...)
+	var docs []*replica.Doc
+	for _, p := range people {
+		docs = append(docs, must.Get(p.acme().Create(o.ctx, "today")))
+	}
+	slices.SortFunc(docs, func(a, b *replica.Doc) int { return a.ID().Compare(b.ID()) })
+	for i, d := range docs {
+		edit(o.t, d, jot(string(rune('a'+i))))
+		ids = append(ids, d.ID().String())
+	}
+	online(people...)
+	return ids
+}
+
+// merges checks the page after a merge, and the number of conflicts. A slash stands for the end of a line.
+func (p *person) merges(want string) {
+	p.l.t.Helper()
+	merged := must.Get(p.acme().Merge(p.l.ctx, "today"))
+	v := view(p.l.t, p.open("acme/today"))
+	got := fmt.Sprintf("%v %v %v, %d conflicts", v["text"], v["list"], v["count"], len(merged.Conflicts))
+	if got = strings.ReplaceAll(got, "\n", "/"); got != want {
+		p.l.t.Errorf("the merge gives %q, want %q", got, want)
+	}
+	p.hasTwins(0)
+}
+
+func (p *person) hasTwins(want int) {
+	p.l.t.Helper()
+	if twins := must.Get(p.acme().Twins(p.l.ctx)); len(twins) != want {
+		p.l.t.Errorf("the twins are %v, want %d", twins, want)
+	}
+}
+
+func TestTwinsAreMergedByAllAtOnce(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		o.twins(o.ann, o.bob)
+		offline(o.ann, o.bob, o.cem)
+		for _, p := range []*person{o.ann, o.bob, o.cem} {
+			p.hasTwins(1)
+			p.merges("b/a [b a] 2, 0 conflicts")
+		}
+		online(o.ann, o.bob, o.cem)
+		o.cem.hasTwins(0)
+		o.cem.merges("b/a [b a] 2, 0 conflicts")
+		o.cem.lists("[plan today] []")
+	})
+}
+
+func TestTwinsTakeLateEdits(t *testing.T) {
+	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		refuses(t, "a reader's merge", failure(o.cem.acme().Merge(o.ctx, "today")), crdt.ErrRole)
+		offline(o.bob)
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+		time.Sleep(2 * trashTime)
+		edit(t, o.bob.open(ids[1]), jot("x"))
+		online(o.bob)
+		o.cem.hasTwins(1)
+		o.ann.merges("xb/a [x b a] 3, 0 conflicts")
+
+		edit(t, o.ann.open(ids[0]), func(tx *crdt.Tx) { tx.Text("text").Insert(1, "!") })
+		edit(t, o.ann.open(ids[1]), jot("y"))
+		o.ann.merges("yxb/x!b/a [y x b a] 4, 1 conflicts")
+	})
+}
+
+func TestTwinsOfDifferentVersionsLoseNothing(t *testing.T) {
+	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		offline(o.ann, o.bob)
+		edit(t, o.ann.open(ids[1]), jot("x"))
+		edit(t, o.bob.open(ids[1]), jot("y"))
+		o.ann.merges("xb/a [x b a] 3, 0 conflicts")
+		o.bob.merges("yb/a [y b a] 3, 0 conflicts")
+		o.bob.carry(ids[0], o.ann)
+		refuses(t, "a twin that lacks the merged version", failure(o.ann.acme().Merge(o.ctx, "today")), crdt.ErrMissing)
+
+		online(o.ann, o.bob)
+		must.Get(o.ann.acme().Merge(o.ctx, "today"))
+		v := view(t, o.ann.open(ids[0]))
+		if lines := slices.Sorted(strings.FieldsSeq(v["text"].(string))); fmt.Sprint(lines, v["count"]) != "[a xb yb] 4" {
+			t.Errorf("the page has %v", v)
+		}
+	})
+}
+
+func TestTwinsAreMergedInAChain(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob, o.cem)
+		offline(o.bob)
+		o.expect("rename", o.bob.acme().Rename(o.ctx, ids[0], "aside"), nil)
+		o.bob.merges("c/b [c b] 2, 0 conflicts")
+		edit(t, o.bob.open(ids[2]), jot("x"))
+		o.bob.forge(func(tx *crdt.Tx) { tx.Map("docs").Map(ids[0]).Set("name", "today") })
+		o.bob.merges("xc/b/a [x c b a] 4, 0 conflicts")
+	})
+}
+
+func TestTwinsOutlastACrashAndAVoidMerge(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		offline(o.ann, o.bob, o.cem)
+		o.cem.merges("b/a [b a] 2, 0 conflicts")
+		o.cem.carry(ids[0], o.bob) // the page without the index, as after a crash between the two writes
+		o.bob.hasTwins(1)
+		o.bob.merges("b/a [b a] 2, 0 conflicts")
+
+		o.ann.dismiss(o.cem, nil)
+		online(o.ann, o.bob)
+		o.ann.hasTwins(1)
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+	})
+}
+
+func TestTwinsOutlastACompaction(t *testing.T) {
+	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
+		twin := o.ann.open(o.twins(o.ann, o.bob)[1])
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+		for range 16 {
+			edit(t, twin, set("filler", 1))
+		}
+		edit(t, twin, func(tx *crdt.Tx) { tx.Remove("filler") })
+		must.Get(twin.CompactNow(o.ctx))
+		moment()
+		if must.Get(twin.CompactNow(o.ctx)).Forgotten == 0 {
+			t.Fatal("the twin has kept its history")
+		}
+
+		o.ann.hasTwins(0)
+		edit(t, twin, jot("x"))
+		o.ann.merges("xb/b/a [x b b a] 3, 0 conflicts")
+	})
+}
+
+func TestTwinsFollowTheirPageThroughTheTrash(t *testing.T) {
+	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
+		o.twins(o.ann, o.bob)
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+		o.ann.discard("today")
+		o.ann.lists("[plan] [today today]")
+		must.Get(o.ann.acme().Restore(o.ctx, "today"))
+		o.ann.lists("[plan today] []")
+	})
+}
+
+func TestTwinsReturnIfTheirPageIsDeletedMeanwhile(t *testing.T) {
+	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		offline(o.bob)
+		o.bob.discard(ids[0])
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+		online(o.bob)
+		o.ann.merges("b [b] 1, 0 conflicts")
+	})
+}
