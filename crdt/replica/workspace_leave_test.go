@@ -165,3 +165,17 @@ func TestTakeOver(t *testing.T) {
 		})
 	}
 }
+
+func TestLeaveTakesNoPageFromTheOthers(t *testing.T) {
+	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
+		o.expect("rename", o.bob.acme().Rename(o.ctx, "plan", "roadmap"), nil)
+		o.bob.resign()
+		time.Sleep(2 * trashTime) // of virtual time
+		o.storedBy("[ann cem keeper]")
+		o.cem.lists("[roadmap] []")
+
+		o.admit(o.bob, commit.Write)
+		moment()
+		o.expect("an edit after the return", tryEdit(o.bob.open("acme/roadmap")), nil)
+	})
+}

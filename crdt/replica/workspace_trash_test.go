@@ -3,6 +3,7 @@ package replica_test
 import (
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -206,6 +207,40 @@ func TestTrashYieldsToARestoreDuringTheExpiry(t *testing.T) {
 		o.bob.discard("plan")
 		time.Sleep(trashTime + time.Minute)
 		o.storedBy("[]")
+	})
+}
+
+func TestTrashListsNoDroppedPageAfterAPromotion(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		o.ann.discard("plan")
+		moment()
+		offline(o.cem)
+		must.Get(o.cem.acme().Restore(o.ctx, "plan"))
+		must.Get(o.ann.acme().Index().SetRole(o.ctx, o.cem.Author(), commit.Read))
+		online(o.cem)
+		time.Sleep(2 * trashTime)
+		o.storedBy("[]")
+
+		must.Get(o.ann.acme().Index().SetRole(o.ctx, o.cem.Author(), commit.Write))
+		moment()
+		o.bob.lists("[] []")
+		o.bob.hasPending("")
+	})
+}
+
+func TestTrashTakesAPageThatWasNeverListedHere(t *testing.T) {
+	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
+		offline(o.bob)
+		notes := o.bob.add("notes")
+		version := heads(t, notes)
+		o.bob.discard("notes")
+		online(o.bob)
+		o.ann.lists("[plan] [notes]")
+
+		must.Get(o.ann.acme().Restore(o.ctx, "notes"))
+		if got := heads(t, o.ann.open("acme/notes")); !slices.Equal(got, version) {
+			t.Errorf("the restore has changed the version from %v to %v", version, got)
+		}
 	})
 }
 

@@ -3,6 +3,7 @@ package spaces
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -169,6 +170,13 @@ type trashCounts struct {
 
 // recount brings the stored counts in line with the deletions, and returns them. Those of touched entries begin again.
 func (w *Workspace) recount(ctx context.Context, deletions map[commit.ID]workspace.Deletion, touched []commit.ID, touchedAll bool) (now trashCounts, _ error) {
+	maps.DeleteFunc(deletions, func(id commit.ID, _ workspace.Deletion) bool {
+		return w.Team().Fate(id).EndsKeeping() && w.local(ctx, id) == nil // the notice says that it is gone
+	})
+	if len(deletions) == 0 && w.space.countsNothing.Load() {
+		return now, nil
+	}
+
 	records := w.index.set.Store
 	old, err := records.TrashCounts(ctx, w.index.id)
 	if err != nil {
@@ -184,9 +192,6 @@ func (w *Workspace) recount(ctx context.Context, deletions map[commit.ID]workspa
 	slices.SortFunc(touched, commit.ID.Compare)
 	var begun []store.TrashCount
 	for id, deletion := range deletions {
-		if w.Team().Fate(id).EndsKeeping() && w.local(ctx, id) == nil { // the notice says that it is gone
-			continue
-		}
 		count, counted := old[id]
 		_, isTouched := slices.BinarySearchFunc(touched, id, commit.ID.Compare)
 		if !counted || count.Deletion != deletion || isTouched || touchedAll || clock.Read.IsZero() {
@@ -202,7 +207,9 @@ func (w *Workspace) recount(ctx context.Context, deletions map[commit.ID]workspa
 			obsolete = append(obsolete, id)
 		}
 	}
-	if len(old)+len(begun) == 0 { // an empty trash needs no clock
+	isEmpty := len(old)+len(begun) == 0
+	w.space.countsNothing.Store(isEmpty)
+	if isEmpty { // an empty trash needs no clock
 		return now, nil
 	}
 	return now, w.storeCounts(ctx, now.clock, obsolete, begun)

@@ -80,13 +80,14 @@ type Set struct {
 // space is the state of a workspace in memory. A document enters it when it is first loaded, be the index here or not.
 // Its methods may be called under a document's lock.
 type space struct {
-	key      workspace.Key
-	handle   atomic.Pointer[Workspace]      // nil while the index is not here
-	team     atomic.Pointer[workspace.Team] // as the index on disk has it; set before handle, and never cleared
-	searched atomic.Bool                    // see Workspace.loadUnlisted
-	naming   lock.Mutex                     // held while a document is entered in the index, deleted, restored or dropped
-	past     workspace.PastNames            // guarded by naming
-	fetching lock.Mutex                     // held while Run fetches documents, and while they are forgotten
+	key           workspace.Key
+	handle        atomic.Pointer[Workspace]      // nil while the index is not here
+	team          atomic.Pointer[workspace.Team] // as the index on disk has it; set before handle, and never cleared
+	searched      atomic.Bool                    // see Workspace.loadUnlisted
+	countsNothing atomic.Bool                    // the store is known to have no count of a deletion
+	naming        lock.Mutex                     // held while a document is entered in the index, deleted, restored or dropped
+	past          workspace.PastNames            // guarded by naming
+	fetching      lock.Mutex                     // held while Run fetches documents, and while they are forgotten
 
 	toFetch, toList, toTend backlog // of the passes of Run
 	toRecount               backlog // the documents whose entries in the trash were touched

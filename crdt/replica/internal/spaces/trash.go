@@ -27,7 +27,13 @@ var (
 // isInUse reports whether a document that is listed or here is neither deleted, purged nor foreign.
 func (w *Workspace) isInUse(l *workspace.Listing, id commit.ID) bool {
 	_, deleted := l.Deletion(id)
-	return !deleted && w.Team().Fate(id) != workspace.Purged && !w.space.isForeign(id)
+	fate := w.Team().Fate(id)
+	if deleted || fate == workspace.Purged || w.space.isForeign(id) {
+		return false
+	}
+
+	// A change of roles can undo a deletion after all devices have dropped the document. It returns only with a copy.
+	return fate != workspace.Expired || w.index.spaces.docs.Lookup(id) != nil
 }
 
 // isGone reports whether a document has left this device's trash, or will never enter it.

@@ -57,8 +57,8 @@ type Term time.Duration
 // day is the most that one step of a wall clock counts. A device that is used daily loses no time by that limit.
 func (t Term) day() time.Duration { return time.Duration(t) / 30 }
 
-// Tick is how often a running device reads its wall clock: hourly.
-func (t Term) Tick() time.Duration { return t.day() / 24 }
+// Tick is how often a running device reads its wall clock: hourly, and twice in each day of a short term.
+func (t Term) Tick() time.Duration { return min(time.Hour, t.day()/2) }
 
 // noticePause is the least time between two batches of notices of expiry: a week. Each uses up amendments of the index,
 // and has all members review all documents.
