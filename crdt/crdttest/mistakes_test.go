@@ -48,32 +48,12 @@ func privateMistakes() []broken.Bug {
 	}
 }
 
-// cachedSignatures makes the schedules about twice as fast, with the same commits and verdicts: a signature that the
-// process has made is not verified again by each replica.
-var cachedSignatures = []broken.Edit{{
-	File:   "crdt/commit/sign.go",
-	Anchor: "return (*Signature)(ed25519.Sign(key, message))\n}",
-	With: `s := (*Signature)(ed25519.Sign(key, message))
-	if len(signed) > 1<<16 {
-		clear(signed)
-	}
-	signed[string(key[32:])+string(s[:])+string(message)] = true
-	return s
-}
-
-var signed = make(map[string]bool)`,
-}, {
-	File:   "crdt/commit/sign.go",
-	Anchor: "ed25519.Verify(author[:], message, s[:])",
-	With:   "(signed[string(author[:])+string(s[:])+string(message)] || ed25519.Verify(author[:], message, s[:]))",
-}}
-
 // Each mistake is found by schedules that pass without it.
 func TestPrivateBroken(t *testing.T) {
 	testbed.Long(t)
 	for i, bug := range privateMistakes() {
 		t.Run(bug.Name, func(t *testing.T) {
-			bug.Edits = append(bug.Edits, cachedSignatures...)
+			bug.Edits = append(bug.Edits, broken.CachedSignatures()...)
 			files := filesOf(t, bug)
 			if i >= 1 && !*all {
 				return // only its anchor is checked
@@ -88,13 +68,13 @@ func TestPrivateBroken(t *testing.T) {
 	}
 }
 
-// TestLong plays many schedules with cached signatures. That cache and the source of keys are global, so each processor
+// TestLong plays many schedules with cached signatures. The source of keys is global, so each processor
 // gets a process of its own.
 func TestLong(t *testing.T) {
 	if *long == 0 {
 		t.Skip("set -converge.long")
 	}
-	files := filesOf(t, broken.Bug{Name: "cached-signatures", Edits: cachedSignatures})
+	files := filesOf(t, broken.Bug{Name: "cached-signatures", Edits: broken.CachedSignatures()})
 	processes := uint64(runtime.GOMAXPROCS(0))
 
 	for _, kind := range []struct{ test, countFlag string }{

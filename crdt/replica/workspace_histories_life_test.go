@@ -17,10 +17,12 @@ const storyTrashTime = time.Minute
 
 // life is the part of a story in which pages are deleted. It has its own generator, so a seed keeps its other steps.
 type life struct {
-	dice    *rand.Rand
-	deleted map[commit.ID]time.Time // when each page was first deleted
-	purged  map[commit.ID]bool
-	had     map[copyOfPage]bool // since the last look
+	dice     *rand.Rand
+	names    map[commit.ID]string
+	deleters map[copyOfPage]bool
+	deleted  map[commit.ID]time.Time // when each page was first deleted
+	purged   map[commit.ID]bool
+	had      map[copyOfPage]bool // since the last look
 }
 
 type copyOfPage struct {
@@ -30,7 +32,7 @@ type copyOfPage struct {
 
 func newLife(seed uint64) life {
 	return life{
-		dice:    rand.New(rand.NewPCG(seed, 1)),
+		dice: rand.New(rand.NewPCG(seed, 1)), names: make(map[commit.ID]string), deleters: make(map[copyOfPage]bool),
 		deleted: make(map[commit.ID]time.Time), purged: make(map[commit.ID]bool), had: make(map[copyOfPage]bool),
 	}
 }
@@ -55,6 +57,15 @@ func (s *story) live() {
 		s.done(s.people[who].acme().SetTitle(s.ctx, fmt.Sprint("title ", n, who)))
 	case n < 55:
 		s.deliver(who)
+	case n < 57:
+		s.createTwins()
+	case n < 58:
+		s.copyPage(who, page)
+	case n < 60:
+		s.restoreBackup(who)
+	default:
+		s.mergeTwins(who)
+		s.mergeTwins(s.dice.IntN(4))
 	}
 	s.checkCopies()
 }
@@ -65,6 +76,16 @@ func (s *story) deletePage(who int, page commit.ID) {
 		return
 	}
 	s.log("%d deletes page%d", who, slices.Index(s.pages, page))
+	for _, d := range must.Get(s.people[who].acme().Trash(s.ctx)) {
+		if s.names[d.ID] == s.names[page] { // merged twins go with their page
+			s.noteDeletion(who, d.ID, began)
+		}
+	}
+	s.noteDeletion(who, page, began)
+}
+
+func (s *story) noteDeletion(who int, page commit.ID, began time.Time) {
+	s.deleters[copyOfPage{who, page}] = true
 	if s.deleted[page].IsZero() {
 		s.deleted[page] = began
 	}
@@ -72,8 +93,8 @@ func (s *story) deletePage(who int, page commit.ID) {
 
 func (s *story) restorePage(who int, page commit.ID) {
 	_, err := s.people[who].acme().Restore(s.ctx, page.String())
-	unfetched := errors.Is(err, replica.ErrOffline) || errors.Is(err, replica.ErrUnreachable)
-	if !unfetched && s.done(err) {
+	isTaken := errors.Is(err, replica.ErrName) && len(s.namesakes(page)) > 1
+	if !isUnfetched(err) && !isTaken && s.done(err) {
 		s.log("%d restores page%d", who, slices.Index(s.pages, page))
 	}
 }
@@ -85,7 +106,8 @@ func (s *story) purgePage(who int, page commit.ID) {
 	}
 }
 
-// end follows the last check. A writer leaves with an edit that nobody has yet, or a member takes the workspace over.
+// end follows the last check. A writer leaves with an edit that nobody has yet, or a member takes the workspace over
+// or exports it.
 func (s *story) end() {
 	writers := slices.DeleteFunc(s.members(), func(who int) bool { return s.role(0, who) != commit.Write })
 	switch n := s.dice.IntN(3); {
@@ -94,6 +116,8 @@ func (s *story) end() {
 	case n == 1:
 		members := s.members()
 		s.takeOver(members[1+s.dice.IntN(len(members)-1)])
+	case n == 2:
+		s.checkExport(choose(s, s.members()...))
 	}
 }
 
@@ -103,7 +127,7 @@ func (s *story) writeLast(who int) (notes []*note) {
 	defer s.setOnline(who, true)
 	for _, page := range s.pages {
 		n := &note{page: page, key: "last", author: who}
-		if s.isListed(who, page) && s.put(who, page, n.key, true) {
+		if s.isListed(who, page) && s.put(who, page, set(n.key, true)) {
 			notes = append(notes, n)
 		}
 	}
@@ -117,8 +141,7 @@ func (s *story) checkDeparture(who, witness int, notes []*note) {
 		s.t.Errorf("%d still has the role %s", who, role)
 	}
 	for _, n := range notes {
-		isDeleted := s.mayBeLost(n.page) && !s.isListed(witness, n.page) // a new role makes a void deletion valid
-		if !s.shows(witness, n) && !isDeleted {
+		if !s.shows(witness, n) {
 			s.t.Errorf("the last edit of %d in page%d is lost", who, slices.Index(s.pages, n.page))
 		}
 	}
@@ -143,12 +166,14 @@ func (s *story) takeOver(heir int) {
 	notes := s.writeLast(0)
 	s.log("%d takes over", heir)
 	_, pending, err := s.people[heir].acme().TakeOver(s.ctx, s.people[0].Author(), s.key)
-
-	// The heir's new role makes a void restore valid, even of a page that all have dropped.
-	pending = slices.DeleteFunc(pending, func(d replica.PendingDoc) bool { return d.Need == replica.NeedFetch && s.mayBeLost(d.ID) })
 	if err != nil || len(pending) > 0 {
 		s.t.Errorf("the takeover leaves %v: %v", pending, err)
 	}
+
+	// The heir's new role makes its own void deletions valid. Such a page must be in the trash with the last edit.
+	notes = slices.DeleteFunc(notes, func(n *note) bool {
+		return s.deleters[copyOfPage{heir, n.page}] && !s.isListed(heir, n.page) && s.shows(heir, n)
+	})
 	s.checkDeparture(0, 1, notes)
 }
 
@@ -177,7 +202,7 @@ func (s *story) deliver(who int) {
 			return stored
 		}
 		isCompacted := slices.ContainsFunc(s.horizons, func(h horizon) bool { return h.page == page })
-		if !slices.ContainsFunc(s.people, has) && !isCompacted && s.deleted[page].IsZero() {
+		if !slices.ContainsFunc(s.devices(), has) && !isCompacted && s.deleted[page].IsZero() {
 			s.t.Errorf("nobody has the version of page%d that %d has delivered", slices.Index(s.pages, page), who)
 		}
 	}
@@ -234,6 +259,11 @@ func (s *story) checkLife() {
 	if len(s.deleted) > 0 {
 		time.Sleep(2 * storyTrashTime)
 	}
+	s.checkTwins()
+	if s.keeper != nil {
+		s.checkKeeper()
+	}
+
 	want := must.Get(s.people[0].acme().Docs(s.ctx))
 	for _, who := range s.members() {
 		p := s.people[who]

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/broken"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
@@ -25,6 +27,7 @@ import (
 var (
 	teamHistories = flag.Uint64("histories", testbed.Size[uint64](3, 20), "the number of seeded histories of a workspace")
 	teamSeed      = flag.Uint64("histories.first", 0, "the seed of the first")
+	teamLong      = flag.Uint64("histories.long", 0, "the number of histories in TestLongHistories")
 )
 
 // story is one history. Person 0 owns the workspace, 1 manages it, and 2 and 3 begin as writers.
@@ -34,6 +37,7 @@ type story struct {
 	key      replica.RecoveryKey
 	people   []*person
 	pages    []commit.ID
+	keeper   *person // or nil
 	guests   byte
 	notes    []*note
 	changes  []*roleChange
@@ -97,6 +101,28 @@ func TestWorkspaceHistories(t *testing.T) {
 	t.Logf("%d edits have outlasted a removal or demotion as promised", promised)
 }
 
+// TestLongHistories plays many histories with cached signatures. Virtual time is cheapest on one thread, so each
+// processor gets a process of its own.
+func TestLongHistories(t *testing.T) {
+	if *teamLong == 0 {
+		t.Skip("set -histories.long")
+	}
+	cached := broken.Bug{Name: "cached-signatures", Edits: broken.CachedSignatures(), Package: "crdt/replica", Test: "TestWorkspaceHistories"}
+	root := must.Get(broken.Root(t.Context()))
+	processes := uint64(runtime.GOMAXPROCS(0))
+
+	for i := range processes {
+		from, to := *teamLong*i/processes, *teamLong*(i+1)/processes
+		flags := []string{"-timeout=0", "-cpu=1", fmt.Sprint("-histories.first=", *teamSeed+from), fmt.Sprint("-histories=", to-from)}
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			t.Parallel()
+			if failures, err := cached.RunTest(t.Context(), root, t.TempDir(), flags...); failures != "" || err != nil {
+				t.Error(failures, err)
+			}
+		})
+	}
+}
+
 func choose[T any](s *story, list ...T) T { return list[s.rand.IntN(len(list))] }
 
 func (s *story) log(format string, args ...any) {
@@ -120,10 +146,13 @@ func (s *story) begin(l *lab) {
 	}
 	members := []commit.Grant{grantTo(2, commit.Manage), grantTo(3, commit.Write), grantTo(4, commit.Write)}
 	must.Get(s.people[0].CreateWorkspace(s.ctx, "acme", replica.PrivateOptions{Recovery: s.key.Card(), Members: members}))
+	if s.dice.IntN(4) == 0 {
+		s.hireKeeper()
+	}
 	for _, p := range s.people[1:] {
 		s.people[0].carry("acme", p)
 	}
-	s.connect(s.people...)
+	s.connect(s.devices()...)
 	s.create(choose(s, 0, 2, 2))
 	time.Sleep(10 * time.Second) // of virtual time, as all waits here
 }
@@ -180,27 +209,34 @@ func (s *story) restart(who int) {
 }
 
 func (s *story) create(who int) {
-	d, err := s.people[who].acme().Create(s.ctx, fmt.Sprint("page", len(s.pages)))
+	d, err := s.people[who].acme().Create(s.ctx, s.nextName())
 	if s.done(err) {
-		s.log("%d creates page%d", who, len(s.pages))
-		s.pages = append(s.pages, d.ID())
+		s.notePage(who, d, s.nextName())
 	}
 }
 
-// put sets a key in a person's copy of a page, if the person has one and may write.
-func (s *story) put(who int, page commit.ID, key string, value any) bool {
+// put edits a person's copy of a page, if the person has one and may write.
+func (s *story) put(who int, page commit.ID, edit func(*crdt.Tx)) bool {
 	d, err := s.people[who].Lookup(page)
 	if err == nil {
-		_, err = d.Update(s.ctx, func(tx *crdt.Tx) error { tx.Set(key, value); return nil })
+		_, err = d.Update(s.ctx, func(tx *crdt.Tx) error { edit(tx); return nil })
 	}
 	return s.done(err)
 }
 
 func (s *story) write(who int) {
-	n := &note{page: choose(s, s.pages...), key: fmt.Sprint("note", len(s.notes)), author: who}
-	text := make([]byte, choose(s, 10, 30_000)) // the latter takes ten seconds on a slow line
+	s.writeIn(who, choose(s, s.pages...), choose(s, 10, 30_000)) // the latter takes ten seconds on a slow line
+}
+
+func (s *story) writeIn(who int, page commit.ID, size int) {
+	n := &note{page: page, key: fmt.Sprint("note", len(s.notes)), author: who}
+	text := make([]byte, size)
 	rand.NewChaCha8([32]byte{byte(len(s.notes))}).Read(text)
-	if s.put(who, n.page, n.key, text) {
+	edit := func(tx *crdt.Tx) {
+		tx.Set(n.key, text)
+		jot(n.key + " ")(tx)
+	}
+	if s.put(who, n.page, edit) {
 		s.log("%d writes %s of %d bytes in page%d", who, n.key, len(text), slices.Index(s.pages, n.page))
 		n.judged = s.missesHorizon(who, n.page)
 		s.notes = append(s.notes, n)
@@ -245,7 +281,7 @@ func (s *story) compact(who int) {
 	online := s.people[who].Online()
 	s.people[who].SetOnline(false) // one bundle is cheaper than a message for each commit
 	for i := range 12 {
-		if !s.put(who, page, "filler", i) {
+		if !s.put(who, page, set("filler", i)) {
 			break
 		}
 	}
@@ -319,8 +355,7 @@ func (s *story) revoke(by, target int) {
 	if err != nil { // the change is made, and the error names pages
 		s.log("%v", err)
 		x.promised = slices.DeleteFunc(x.promised, func(n *note) bool {
-			name := fmt.Sprint("page", slices.Index(s.pages, n.page))
-			return strings.Contains(err.Error(), name) || strings.Contains(err.Error(), n.page.String())
+			return strings.Contains(err.Error(), s.names[n.page]) || strings.Contains(err.Error(), n.page.String())
 		})
 	}
 

@@ -99,7 +99,7 @@ func (b Bug) Build(ctx context.Context, root, dir string) (binary string, err er
 
 // RunTest runs the mistake's test in the module in root, with the mistake by way of dir, or without
 // it if dir is empty. It returns what a test that fails has said, and nothing of one that passes.
-func (b Bug) RunTest(ctx context.Context, root, dir string) (said string, err error) {
+func (b Bug) RunTest(ctx context.Context, root, dir string, flags ...string) (said string, err error) {
 	args := []string{"test", "-count=1"}
 	if dir != "" {
 		overlay, err := b.overlay(root, dir)
@@ -108,7 +108,8 @@ func (b Bug) RunTest(ctx context.Context, root, dir string) (said string, err er
 		}
 		args = append(args, "-overlay", overlay)
 	}
-	cmd := exec.CommandContext(ctx, "go", append(args, "-run", "^"+b.Test+"$", "./"+b.Package)...)
+	args = append(args, "-run", "^"+b.Test+"$", "./"+b.Package)
+	cmd := exec.CommandContext(ctx, "go", append(args, flags...)...)
 	cmd.Dir, cmd.Env = root, append(os.Environ(), "P2PNODE_LONG=1") // a skipped test would pass
 	out, err := cmd.CombinedOutput()
 	switch {
