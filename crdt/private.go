@@ -23,11 +23,14 @@ var (
 // PrivateGenesis describes the first commit of a private document.
 type PrivateGenesis struct {
 	Wall     uint64         // Unix time in milliseconds
-	Person   commit.Person  // of the creator, which is an owner; zero names a person after the device
+	Person   commit.Person  // of the creator; zero names a person after the device
 	Recovery commit.Card    // of an offline key that can replace owners
 	Members  []commit.Grant // besides these two
 	// Label, unless it is zero, takes the place of the first bytes of the commit's random salt. It is not encrypted.
 	Label [LabelSize]byte
+	// Role is the creator's; zero is Owner. With Write or Manage, Members must name an owner, and release 0.5.0 cannot
+	// read the document.
+	Role commit.Role
 }
 
 // LabelSize is the size of a private document's label in bytes.

@@ -57,6 +57,7 @@ const (
 const (
 	versionPlain, fieldsPlain     = 1, 7
 	versionPrivate, fieldsPrivate = 2, 10
+	versionDelegated              = 3 // see Envelope.Delegated
 )
 
 // ID identifies a commit: it is the SHA2-256 digest in its CID.
@@ -160,7 +161,7 @@ func (c *Commit) AppendHeader(b []byte) []byte {
 	if c.Envelope == nil {
 		b = appendHead(appendHead(b, typeArray, fieldsPlain), typeUnsigned, versionPlain)
 	} else {
-		b = appendHead(appendHead(b, typeArray, fieldsPrivate), typeUnsigned, versionPrivate)
+		b = appendHead(appendHead(b, typeArray, fieldsPrivate), typeUnsigned, c.Envelope.version())
 	}
 	b = appendHead(b, typeUnsigned, c.Gen)
 	b = appendHead(b, typeUnsigned, c.Wall)
@@ -201,7 +202,7 @@ func decode(data []byte) (*Commit, error) {
 	// release may have written it.
 	p := &parser{rest: data}
 	fields, version := p.array(fieldsPlain, fieldsPrivate), p.unsigned()
-	private := version == versionPrivate && fields == fieldsPrivate
+	private := (version == versionPrivate || version == versionDelegated) && fields == fieldsPrivate
 	if p.err == nil && !private && version != versionPlain {
 		return nil, fmt.Errorf("version %d: %w", version, ErrVersion)
 	}
@@ -226,6 +227,7 @@ func decode(data []byte) (*Commit, error) {
 		}
 	}
 	if private {
+		c.Envelope.Delegated = version == versionDelegated
 		p.envelope(c.Envelope, c.Gen)
 	} else {
 		c.Ops = p.bytes(-1)

@@ -73,6 +73,11 @@ type Amendment struct {
 	Signature  Signature // see SignAmendment
 }
 
+// MakesOwner reports whether the amendment grants a device the role Owner.
+func (a *Amendment) MakesOwner(device Author) bool {
+	return slices.ContainsFunc(a.Grants, func(g Grant) bool { return g.Card.Device == device && g.Role == Owner })
+}
+
 // Grant gives a device a role.
 type Grant struct {
 	Card Card
@@ -188,6 +193,8 @@ func ParseControl(c *Commit) (*Control, error) {
 		return nil, fmt.Errorf("read control of kind %d: it is not canonical: %w", data[0], ErrMalformed)
 	case c.Envelope.IsEdit() != (data[0] == controlBlobs):
 		return nil, fmt.Errorf("read control of kind %d: edits and membership never share a commit: %w", data[0], ErrMalformed)
+	case c.Gen == 1 && control.Amendment != nil && control.Amendment.MakesOwner(c.Author) == c.Envelope.Delegated:
+		return nil, fmt.Errorf("read control of a first commit: version %d does not fit its author's role: %w", c.Envelope.version(), ErrMalformed)
 	}
 	return control, nil
 }

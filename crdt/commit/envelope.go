@@ -19,6 +19,16 @@ type Envelope struct {
 	Epoch   Digest // of the key; zero unless the commit is an edit
 	Salt    [SaltSize]byte
 	Sealed  []byte
+	// Delegated marks a first commit that does not make its author an owner. It is encoded as version 3, so that
+	// earlier releases take it for a newer format and not for a forgery.
+	Delegated bool
+}
+
+func (e *Envelope) version() uint64 {
+	if e.Delegated {
+		return versionDelegated
+	}
+	return versionPrivate
 }
 
 // IsEdit reports whether the envelope, which may be nil, holds encrypted operations.
@@ -30,6 +40,8 @@ func (e *Envelope) check(gen uint64) error {
 	switch {
 	case e.IsEdit() && gen == 1:
 		return fmt.Errorf("the first commit is an edit: %w", ErrMalformed)
+	case e.Delegated && gen != 1:
+		return fmt.Errorf("only a first commit has version %d: %w", versionDelegated, ErrMalformed)
 	case !e.IsEdit() && len(e.Sealed) > 0:
 		return fmt.Errorf("encrypted operations without an epoch: %w", ErrMalformed)
 	case !e.hasSalt(gen) && e.Salt != [SaltSize]byte{}:

@@ -43,6 +43,19 @@ func FuzzEnvelope(f *testing.F) {
 		}
 		f.Add(b.RawData())
 	}
+	for _, gen := range []uint64{1, 2} { // only the first may be delegated
+		c := commitWith(controls()[2].Encode(), false)
+		c.Gen, c.Parents, c.Envelope.Delegated = gen, c.Parents[:gen-1], true
+		data := append(c.Header(), 0x40) // nothing is sealed
+		b, err := commit.Block(data)
+		if err == nil {
+			_, _, err = commit.Decode(b)
+		}
+		if (err == nil) != (gen == 1) || data[1] != 3 {
+			f.Fatalf("version %d in generation %d: %v", data[1], gen, err)
+		}
+		f.Add(data)
+	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		b, err := commit.Block(data)
 		if err != nil {

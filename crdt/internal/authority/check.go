@@ -41,17 +41,20 @@ func (v *View) Check(author commit.Author, a *commit.Amendment) error {
 }
 
 func checkFirst(author commit.Author, a *commit.Amendment) error {
-	recoveries, owned := 0, false
+	holders := make(map[commit.Role]int)
+	var authorRole commit.Role
 	for _, g := range a.Grants {
-		if g.Role == commit.Recovery {
-			recoveries++
-		}
-		if g.Role == commit.Owner && g.Card.Device == author {
-			owned = true
+		holders[g.Role]++
+		if g.Card.Device == author {
+			authorRole = g.Role
 		}
 	}
-	if recoveries != 1 || !owned || a.Revocation != nil {
-		return fmt.Errorf("the first commit must make its author an owner, and name one other key for recovery: %w", ErrInvalid)
+
+	if holders[commit.Recovery] != 1 || holders[commit.Owner] == 0 || a.Revocation != nil {
+		return fmt.Errorf("the first commit must name an owner, and one other key for recovery: %w", ErrInvalid)
+	}
+	if authorRole < commit.Write || authorRole > commit.Owner {
+		return fmt.Errorf("the first commit must make its author a writer, manager or owner: %w", ErrInvalid)
 	}
 	return nil
 }

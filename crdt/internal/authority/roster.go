@@ -67,6 +67,11 @@ func (r *Roster) Len() int { return len(r.entries) }
 // Entry returns an amendment by number.
 func (r *Roster) Entry(i int) *Entry { return r.entries[i] }
 
+// IsDelegated reports whether the first commit is here, and does not make its author an owner.
+func (r *Roster) IsDelegated() bool {
+	return r.Len() > 0 && !r.entries[0].MakesOwner(r.entries[0].Author)
+}
+
 // All returns the set of all amendments.
 func (r *Roster) All() Set { return r.all }
 

@@ -1,6 +1,7 @@
 package version2
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"fmt"
@@ -20,6 +21,7 @@ type Genesis struct {
 	Recovery commit.Card
 	Members  []commit.Grant
 	Label    [LabelSize]byte
+	Role     commit.Role
 }
 
 // LabelSize leaves 8 random bytes in the salt, which tell apart the documents of one author and millisecond.
@@ -30,13 +32,14 @@ func Create(key ed25519.PrivateKey, g Genesis) (block.Block, history.Head, error
 	if len(key) != ed25519.PrivateKeySize {
 		return block.Block{}, history.Head{}, fmt.Errorf("create document: a key of %d bytes is not an Ed25519 private key: %w", len(key), commit.ErrMalformed)
 	}
-	c := &commit.Commit{Gen: 1, Wall: g.Wall, Author: commit.AuthorOf(key), Envelope: new(commit.Envelope)}
+	role := cmp.Or(g.Role, commit.Owner)
+	c := &commit.Commit{Gen: 1, Wall: g.Wall, Author: commit.AuthorOf(key), Envelope: &commit.Envelope{Delegated: role != commit.Owner}}
 	rand.Read(c.Envelope.Salt[:]) // it never fails
 	if g.Label != [LabelSize]byte{} {
 		copy(c.Envelope.Salt[:], g.Label[:])
 	}
 	grants := append(slices.Clone(g.Members),
-		commit.Grant{Card: commit.NewCard(key, g.Person), Role: commit.Owner}, commit.Grant{Card: g.Recovery, Role: commit.Recovery})
+		commit.Grant{Card: commit.NewCard(key, g.Person), Role: role}, commit.Grant{Card: g.Recovery, Role: commit.Recovery})
 	if err := sortGrants(grants); err != nil {
 		return block.Block{}, history.Head{}, fmt.Errorf("create document: %w", err)
 	}
