@@ -39,7 +39,14 @@ func NewBundleWriter(w io.Writer) *BundleWriter {
 	return &BundleWriter{z: compressor{w: w}}
 }
 
-// Base writes a base, which must come first.
+// delegatedMark is the first byte in the bundle of a delegated document.
+const delegatedMark = 3
+
+// MarkDelegated begins the bundle of a document whose first commit is [commit.Envelope.Delegated]. Release 0.5.0 stops at
+// the mark with ErrVersion, whereas it would penalise the sender for the commit.
+func (w *BundleWriter) MarkDelegated() error { return w.write([]byte{delegatedMark}) }
+
+// Base writes a base, which must precede the sections.
 func (w *BundleWriter) Base(b crdt.Base) error {
 	return w.write(pack.AppendSized([]byte{2}, b.Encode()))
 }
@@ -143,6 +150,9 @@ func (r *BundleReader) Close() { r.z.Close() }
 func (r *BundleReader) Next() (Section, error) {
 	var s Section
 	tag, err := r.r.ReadByte()
+	if err == nil && tag == delegatedMark && !r.begun {
+		tag, err = r.r.ReadByte()
+	}
 	begun := r.begun
 	r.begun = true
 	switch {

@@ -270,6 +270,29 @@ func readBundle(r io.Reader) (list []wire.Section, err error) {
 	}
 }
 
+// marked returns a bundle with so many marks of a delegated document, and a base.
+func marked(t testing.TB, marks int) []byte {
+	var buf bytes.Buffer
+	w := wire.NewBundleWriter(&buf)
+	var err error
+	for range marks {
+		err = errors.Join(err, w.MarkDelegated())
+	}
+	if err := errors.Join(err, w.Base(*based(t)[0].Base), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return buf.Bytes()
+}
+
+func TestBundleTakesOneMark(t *testing.T) {
+	if got, err := readBundle(bytes.NewReader(marked(t, 1))); err != nil || !reflect.DeepEqual(got, based(t)[:1]) {
+		t.Errorf("one mark: got %v, %v", got, err)
+	}
+	if _, err := readBundle(bytes.NewReader(marked(t, 2))); !errors.Is(err, wire.ErrVersion) {
+		t.Errorf("two marks: got %v", err)
+	}
+}
+
 func TestBundle(t *testing.T) {
 	if _, err := readBundle(bytes.NewReader(bundle(t, append(based(t)[:1], based(t)...)))); !errors.Is(err, wire.ErrMalformed) {
 		t.Errorf("a base in the middle: got %v", err)
@@ -371,6 +394,8 @@ func FuzzBundle(f *testing.F) {
 	f.Add(bundle(f, sections(f)))
 	f.Add(bundle(f, based(f)))
 	f.Add(bundle(f, nil))
+	f.Add(marked(f, 1))
+	f.Add(marked(f, 2))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

@@ -10,7 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/crdt"
@@ -213,10 +215,7 @@ func (cl *Client) requestOnce(ctx context.Context, d Original, keeper peer.AddrI
 
 func (cl *Client) requestConnected(ctx context.Context, d Original, keeper peer.AddrInfo, q keep.Request) (keep.Reply, error) {
 	h := cl.o.Host
-	s, err := h.NewStream(ctx, keeper.ID, keep.Protocol)
-	if redial.Unsupported(err) {
-		return keep.Reply{}, Refusal(keep.NotKeeper)
-	}
+	s, err := cl.openStream(ctx, d, keeper.ID)
 	if err != nil {
 		return keep.Reply{}, err
 	}
@@ -230,6 +229,24 @@ func (cl *Client) requestConnected(ctx context.Context, d Original, keeper peer.
 		cl.o.OnFault(keeper.ID, fault.DocMalformed)
 	}
 	return reply, err
+}
+
+// openStream opens a stream of the protocol that a document needs. A peer that lacks it refuses the document.
+func (cl *Client) openStream(ctx context.Context, d Original, keeper peer.ID) (network.Stream, error) {
+	delegated, err := read(ctx, d, roster.IsDelegated)
+	if err != nil {
+		return nil, err
+	}
+	needed, refusal := protocol.ID(keep.Protocol), keep.NotKeeper
+	if delegated {
+		needed, refusal = keep.DelegatedProtocol, keep.Outdated
+	}
+
+	s, err := cl.o.Host.NewStream(ctx, keeper, needed)
+	if redial.Unsupported(err) {
+		return nil, Refusal(refusal)
+	}
+	return s, err
 }
 
 // exchange sends a request, and the amendments that the keeper asks for.

@@ -98,13 +98,16 @@ func (k *Server) Run(ctx context.Context, listening chan<- struct{}) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	streams := make(chan network.Stream)
-	h.SetStreamHandler(keep.Protocol, func(s network.Stream) {
+	accept := func(s network.Stream) {
 		select {
 		case streams <- s:
 		case <-ctx.Done():
 			_ = s.Reset() // it fails only if the stream has ended
 		}
-	})
+	}
+	h.SetStreamHandler(keep.DelegatedProtocol, accept)
+	defer h.RemoveStreamHandler(keep.DelegatedProtocol)
+	h.SetStreamHandler(keep.Protocol, accept)
 	defer h.RemoveStreamHandler(keep.Protocol)
 	close(listening)
 	defer onArrival(h, k.noteArrival)()

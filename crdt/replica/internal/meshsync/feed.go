@@ -85,7 +85,8 @@ func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 			news.Heads = append(news.Heads, h)
 		}
 	}
-	if len(commits) <= wire.HeadsMax && store.SizeOf(commits) <= wire.InlineMax {
+	// A first commit travels only in a bundle, which warns a peer that cannot read its version.
+	if !fresh[d.id] && len(commits) <= wire.HeadsMax && store.SizeOf(commits) <= wire.InlineMax {
 		news.Blocks = commits
 	}
 	frame := news.Frame()

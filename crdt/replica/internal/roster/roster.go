@@ -27,6 +27,9 @@ type List []crdt.Device
 // Of returns a document's members, with its recovery key and keepers.
 func Of(core *crdt.Doc) List { return core.Devices() }
 
+// IsDelegated reports whether a document's first commit names other owners than its author.
+func IsDelegated(core *crdt.Doc) bool { return Authority(core).IsDelegated() }
+
 // Find returns a device's entry. The zero entry has the role None.
 func (r List) Find(device commit.Author) (crdt.Device, bool) {
 	if i := slices.IndexFunc(r, func(m crdt.Device) bool { return m.Card.Device == device }); i >= 0 {
