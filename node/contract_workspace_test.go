@@ -35,6 +35,8 @@ func workspaceMethods() []method {
 		{"replica.Workspace.Index", varies | reports, nil},
 		{"replica.Workspace.Leave", mayFail, with(replica.LeaveOptions{})},
 		{"replica.Workspace.Open", varies, with("plan")},
+		{"replica.Workspace.OwnNewDocs", 0, nil},
+		{"replica.Workspace.Ownership", 0, nil},
 		{"replica.Workspace.Pending", 0, nil},
 		{"replica.Workspace.Purge", mayFail, with([]string{"plan"})},
 		{"replica.Workspace.Remove", mayFail, with(commit.Author{1}, replica.WorkspaceRemoveOptions{})},

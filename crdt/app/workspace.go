@@ -142,7 +142,7 @@ func (w *Workspace) Close() { w.index.Close() }
 // ID returns the workspace's ID, which is the same on all devices.
 func (w *Workspace) ID() string { return w.index.ID() }
 
-// RecoveryKey is like [Doc.RecoveryKey]. The owner also needs it to remove a member who has created a document. Anyone
+// RecoveryKey is like [Doc.RecoveryKey]. The owner also needs it to remove a member who owns a document. Anyone
 // with a copy can read all documents, future ones too, and take the workspace over.
 func (w *Workspace) RecoveryKey() string { return w.index.recovery }
 

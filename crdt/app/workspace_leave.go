@@ -17,7 +17,7 @@ type UnsentError = replica.UnsentError
 type Left struct {
 	// Asked means that the request to be removed is delivered. A reader can make none, and must tell a manager.
 	Asked bool
-	// Owned lists the documents that the member has created. After the removal, an owner must call [Workspace.Settle]
+	// Owned lists the documents that the member owns. After the removal, an owner must call [Workspace.Settle]
 	// with the recovery key, or they stay read-only.
 	Owned []WorkspaceDoc
 }

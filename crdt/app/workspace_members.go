@@ -32,7 +32,7 @@ func (w *Workspace) InviteCard(ctx context.Context, card string, role Role) (tic
 	return ticket, w.settleUnless(ctx, err)
 }
 
-// SetRole is like [Doc.SetRole]. A member who becomes a reader owns the documents that they have created until
+// SetRole is like [Doc.SetRole]. A member who becomes a reader keeps the documents that they own until
 // [Workspace.Settle] has had the recovery key.
 func (w *Workspace) SetRole(ctx context.Context, member string, role Role) error {
 	return w.settleUnless(ctx, w.index.SetRole(ctx, member, role))
@@ -104,7 +104,8 @@ type Removal struct {
 	Pending []PendingDoc // none if the removal is complete on this device
 }
 
-// Remove is [Doc.Revoke] for all documents. Without the recovery key, those that the member has created stay pending.
+// Remove is [Doc.Revoke] for all documents. Without the recovery key, those that the member owns stay pending: see
+// [Workspace.OwnNewDocs].
 func (w *Workspace) Remove(ctx context.Context, member string, o RemoveOptions) (Removal, error) {
 	who, err := parseMember(member)
 	if err != nil {

@@ -64,7 +64,7 @@ func entryOf(d WorkspaceDoc) spaces.Entry { return spaces.Entry(d) }
 func exportEntry(e spaces.Entry) WorkspaceDoc { return WorkspaceDoc(e) }
 
 // CreateWorkspace creates a workspace, which this device owns. The name is local, like a document's, and may be "".
-// Removing a member who has created a document takes the recovery key.
+// Removing a member who has created a document takes the recovery key, unless [Workspace.OwnNewDocs] came first.
 func (r *Replica) CreateWorkspace(ctx context.Context, name string, o PrivateOptions) (*Workspace, error) {
 	if err := r.alive(); err != nil {
 		return nil, err
@@ -144,7 +144,7 @@ func (w *Workspace) Docs(ctx context.Context) (list []WorkspaceDoc, err error) {
 }
 
 // Create adds a document, which all members get. It needs the write role, and no network. The name may be ""; the error
-// is [ErrName] if it is taken. This device owns the document.
+// is [ErrName] if it is taken. This device owns the document, but see [Workspace.OwnNewDocs].
 func (w *Workspace) Create(ctx context.Context, name string) (d *Doc, err error) {
 	created, err := w.inner.Create(ctx, name)
 	if err != nil {

@@ -28,7 +28,7 @@ type Left struct {
 	// Asked means that another member or a keeper has this device's request to be removed. A reader can sign none, and
 	// stays a member until a manager is told.
 	Asked bool
-	// Owned lists the documents that the member has created. Once it is removed, they are read-only until an owner has
+	// Owned lists the documents that the member owns. Once it is removed, they are read-only until an owner has
 	// settled the workspace with the recovery key.
 	Owned []WorkspaceDoc
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recovery"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
@@ -54,7 +55,7 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 			if err != nil || d.IsArriving() {
 				need = NeedFetch
 			}
-			if need == NeedKey && isReader && !l.Has(d.id) { // no owner will hear of it
+			if isReader && !l.Has(d.id) && d.isStranded(ctx, need) {
 				need = NeedCopy
 			}
 			if need == NeedFetch && !w.isInUse(l, d.id) { // the others may have dropped it
@@ -78,6 +79,16 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 	}
 	slices.SortStableFunc(list, func(a, b PendingDoc) int { return a.Compare(b.Entry) })
 	return slices.Compact(list), nil
+}
+
+// isStranded reports whether an unlisted document on a reader's device waits for a role that will never hear of it.
+func (d *Doc) isStranded(ctx context.Context, need Need) bool {
+	if need != NeedManager && need != NeedOwner {
+		return need == NeedKey
+	}
+	creatorOf := func(s *stored.State) commit.Author { return roster.Authority(s.Core).Entry(0).Author }
+	creator, _ := stored.Query(ctx, d.stored, creatorOf) // after an error the document keeps its need
+	return creator == d.set.Author
 }
 
 // VoidRemovals returns the members that this device has removed or demoted in vain, as when another manager has promoted

@@ -70,7 +70,7 @@ func (v *Review) Next(core *crdt.Doc, by Actor) (a crdt.Amendment, ok bool) {
 		a.Grants = v.grantsBy(signer)
 	}
 
-	ok = a.Remove != nil || len(a.Grants) > 0
+	ok = a.Remove != nil || len(a.Grants) > 0 || v.isUnstamped()
 	a.Grants = append(a.Grants, t.stamp(signer.Card, stampPrefix))
 	return a, ok
 }

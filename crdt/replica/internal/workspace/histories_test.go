@@ -29,11 +29,12 @@ const (
 	docsMax = 2
 )
 
-// cast is the keys of all histories.
+// cast is the keys of all histories, and the owner's choice in one.
 type cast struct {
 	people           []identity
 	phones, puppets  map[commit.Person]identity // a puppet is a second key that claims to be another person
 	keeper, recovery identity
+	adoption         adoption
 }
 
 func newCast() cast {
@@ -80,6 +81,9 @@ func (w *world) begin() {
 		{Card: w.keeper.Card, Role: commit.Read, Keeper: true},
 	}}))
 	w.receive(ann, w.index, []commit.ID{w.index})
+	if w.adoption == atCreation {
+		w.adopt()
+	}
 	w.spread(ann, w.index)
 	creator := pick(w, w.devices[:3])
 	w.create(creator)
@@ -237,6 +241,8 @@ type oracle struct {
 	edits       []edit
 	revocations []revocation
 	notices     []signedNotice
+	adopted     commit.ID       // the owner's notice, or zero
+	keyless     []commit.ID     // the documents that must never need the recovery key
 	asked       []commit.Author // to be removed
 	versions    []authority.Set // of the index, that any device has had
 }
@@ -313,7 +319,7 @@ func (w *world) checkAgreement(doc commit.ID) {
 	}
 	want := ann.docs[w.index].Members()
 	first, _, _ := commit.Decode(w.blocks[doc])
-	if want[first.Author] >= commit.Write && ann.docs[doc].Role(first.Author) == commit.Owner {
+	if !first.Envelope.Delegated && want[first.Author] >= commit.Write && ann.docs[doc].Role(first.Author) == commit.Owner {
 		want[first.Author] = commit.Owner
 	}
 	for _, d := range members {
@@ -387,6 +393,10 @@ func TestHistories(t *testing.T) {
 		var further []func(*world)
 		if seed%2 == 1 { // notices make devices wait for each other, so the other histories get further in as many steps
 			further = append(further, (*world).useTrash)
+		}
+		c.adoption = adoption(seed / 2 % 3)
+		if c.adoption != never {
+			further = append(further, (*world).useOwnership)
 		}
 		n, err := run(t, c, seed, none, further...)
 		if err != nil {

@@ -53,6 +53,7 @@ type notices struct {
 	count      int              // of the notices about documents
 	lastExpiry *authority.Entry // or nil
 	requests   []int            // the amendments that ask for a removal
+	delegates  bool             // an owner has signed delegateNotice
 }
 
 // noticesOf reads the notices of an index. The result does not depend on the order in which they have arrived.
@@ -63,6 +64,9 @@ func noticesOf(r *authority.Roster, view *authority.View) notices {
 		e := r.Entry(i)
 		if statementOf(e) == leavingNotice && view.Power(i) >= commit.Write {
 			n.requests = append(n.requests, i)
+		}
+		if statementOf(e) == delegateNotice && view.Power(i) >= commit.Owner {
+			n.delegates = true
 		}
 		fate, docs := noticeOf(e)
 		if fate == Unnoticed || view.Power(i) < commit.Manage {

@@ -88,7 +88,8 @@ func (v *Review) IsOf(t *Team, core *crdt.Doc) bool {
 
 func (v *Review) isSurplus(m crdt.Device) bool {
 	role := v.team.Role(m.Card.Device)
-	if m.Card.Device == v.amendments.Entry(0).Author && m.Role == commit.Owner && role >= commit.Write {
+	beganAsOwner := m.Card.Device == v.amendments.Entry(0).Author && !v.amendments.IsDelegated()
+	if beganAsOwner && m.Role == commit.Owner && role >= commit.Write {
 		return false // the creator stays an owner
 	}
 	return m.Role > role || v.isOutsider(m)
@@ -96,6 +97,10 @@ func (v *Review) isSurplus(m crdt.Device) bool {
 
 // isOutsider reports whether a member gets the document's keys, but not those of the index.
 func (v *Review) isOutsider(m crdt.Device) bool { return !m.Keeper && !v.team.reads(m.Card.Device) }
+
+// isUnstamped reports whether only the first amendment is here. An epoch that began now would follow no stamp, so a
+// manager with an old index could pass on its key, and the creator would still write under it.
+func (v *Review) isUnstamped() bool { return v.count == 1 }
 
 // LacksRemoval reports whether a person outside the team may be able to read the next edit.
 func (v *Review) LacksRemoval() bool {
@@ -117,7 +122,7 @@ func (v *Review) Need() Need {
 		return NeedKey
 	case v.surplus.Highest() == commit.Manage, missing == commit.Owner:
 		return NeedOwner
-	case len(v.surplus)+len(v.pending) > 0, missing > commit.None:
+	case len(v.surplus)+len(v.pending) > 0, missing > commit.None, v.isUnstamped():
 		return NeedManager
 	}
 	return Nothing
@@ -130,7 +135,7 @@ func (v *Review) Hold(device commit.Author) error {
 		return fmt.Errorf("%w: this device lacks a change of those members; sync with one of them", ErrHeld)
 	case v.team.Role(device) < commit.Write:
 		return fmt.Errorf("this device may not write in the document's workspace: %w", crdt.ErrRole)
-	case !v.LacksRemoval():
+	case !v.LacksRemoval() && !v.isUnstamped():
 		return nil
 	case v.Need() == NeedKey:
 		return fmt.Errorf("%w: a removed member owns it; an owner must settle the workspace with its recovery key", ErrHeld)

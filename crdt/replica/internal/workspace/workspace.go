@@ -6,7 +6,7 @@
 //
 // Read team.go first, for the membership of an index, and then review.go, which compares a document with it. This file
 // ties documents to their index, and listing.go has the index's content. trash.go and notice.go decide about deletions,
-// and leave.go about members who ask to be removed.
+// leave.go about members who ask to be removed, and ownership.go about the owners of new documents.
 //
 // Invariant: a device that knows of a removal, or has a document that shows its index to be old, gives the removed
 // person no key and seals no edit under a key that the person has.
@@ -91,8 +91,7 @@ func (t *Team) Create(key ed25519.PrivateKey, wall uint64) ([]block.Block, crdt.
 	if me.Role < commit.Write {
 		return nil, crdt.Head{}, fmt.Errorf("only a writer adds documents to a workspace: %w", crdt.ErrRole)
 	}
-	g := crdt.PrivateGenesis{Wall: wall, Person: me.Card.Person, Recovery: t.Recovery}
-	copy(g.Label[:], documentLabel+string(t.id[:]))
+	g := t.genesis(me, wall)
 	first, head, err := crdt.CreatePrivate(key, g)
 	if err != nil {
 		return nil, head, err
@@ -103,7 +102,7 @@ func (t *Team) Create(key ed25519.PrivateKey, wall uint64) ([]block.Block, crdt.
 	if _, err := core.Apply([]block.Block{first}, []crdt.Head{head}); err != nil {
 		return nil, head, err
 	}
-	me.Role = commit.Owner
+	me.Role = g.Role
 	grants := append(t.Review(core).grantsBy(me), t.stamp(me.Card, stampPrefix))
 	second, head, _, err := core.Amend(key, wall, crdt.Amendment{Grants: grants})
 	return []block.Block{first, second}, head, err

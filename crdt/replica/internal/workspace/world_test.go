@@ -263,6 +263,9 @@ func (w *world) settle(doc commit.ID, force bool) {
 	if own == nil || w.review(owner, own).Need() != NeedKey {
 		return
 	}
+	if slices.Contains(w.keyless, doc) {
+		check(fmt.Errorf("document %d needs the key, though its creator had the owner's notice", w.number(doc)))
+	}
 	core := must(crdt.Restore(must(own.Snapshot()), must(own.Heads()), w.recovery.Device, w))
 	check(core.Unlock(w.recovery.key))
 	core.Hold(func() error { return w.review(owner, core).Hold(owner.Device) })
@@ -271,15 +274,24 @@ func (w *world) settle(doc commit.ID, force bool) {
 }
 
 func (w *world) create(d *device) {
-	blocks, head, err := d.team.Create(d.key, 0)
+	doc := w.createFor(d, d.team)
+	if d.docs[w.index].HasAmendment(w.adopted) {
+		w.keyless = append(w.keyless, doc)
+	}
+}
+
+// createFor creates a document with the members of a team, and returns zero if that is refused.
+func (w *world) createFor(d *device, team *Team) commit.ID {
+	blocks, head, err := team.Create(d.key, 0)
 	if refused(err) {
-		return
+		return commit.ID{}
 	}
 	id, _ := commit.IDOf(blocks[0].Cid())
 	w.store(blocks[0], crdt.Head{ID: id, Signature: commit.Sign(d.key, id, id)}, nil)
 	w.docs = append(w.docs, id)
 	w.log("%s creates %d", d.name, w.number(id))
 	w.receive(d, id, []commit.ID{id, w.store(blocks[1], head, nil)})
+	return id
 }
 
 // keepWork enters the last commits of some devices in the index.
