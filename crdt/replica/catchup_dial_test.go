@@ -51,11 +51,12 @@ func (l longLine) Dial(ctx context.Context, who peer.AddrInfo, _ func(commit.ID)
 type behindRouter struct {
 	network.Network
 	relayed peer.ID
+	until   time.Time // when the relay closes the circuit
 }
 
 func (n behindRouter) Connectedness(p peer.ID) network.Connectedness {
 	state := n.Network.Connectedness(p)
-	if p == n.relayed && state != network.Connected {
+	if p == n.relayed && state != network.Connected && time.Now().Before(n.until) {
 		return network.Limited
 	}
 	return state
@@ -64,17 +65,24 @@ func (n behindRouter) Connectedness(p peer.ID) network.Connectedness {
 type hostBehindRouter struct {
 	host.Host
 	relayed peer.ID
+	until   time.Time
 }
 
-func (h hostBehindRouter) Network() network.Network { return behindRouter{h.Host.Network(), h.relayed} }
+func (h hostBehindRouter) Network() network.Network {
+	return behindRouter{h.Host.Network(), h.relayed, h.until}
+}
 
-// puncher is a Locator whose first dial starts a hole punch, which succeeds a little later.
+// puncher is a Locator whose dials of one peer reach only a relay, and start a hole punch.
 type puncher struct {
 	dialOnly
+	to    peer.ID
 	start func()
 }
 
-func (l puncher) Dial(context.Context, peer.AddrInfo, func(commit.ID) bool) error {
+func (l puncher) Dial(ctx context.Context, who peer.AddrInfo, _ func(commit.ID) bool) error {
+	if who.ID != l.to {
+		return redial.Dial(ctx, l.host, who)
+	}
 	l.start()
 	return dialerr.ErrNoHole
 }
@@ -117,16 +125,34 @@ func TestRemovalTakesNoAnsweringMemberForOffline(t *testing.T) {
 	})
 }
 
-func TestRemovalWaitsForAHolePunch(t *testing.T) {
+func TestRemovalWaitsForAHolePunch(t *testing.T) { testHolePunch(t, 3*time.Second) }
+
+func TestRemovalWaitsForASecondHolePunch(t *testing.T) { testHolePunch(t, 25*time.Second) }
+
+func testHolePunch(t *testing.T, succeedsAfter time.Duration) {
 	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
 		o.returnUnconnected(func(ann *person, cem peer.AddrInfo) replica.Locator {
 			direct := ann.host
-			ann.host = hostBehindRouter{direct, cem.ID}
+			ann.host = hostBehindRouter{direct, cem.ID, time.Now().Add(time.Hour)}
 			punch := func() { must.Succeed(t, direct.Connect(o.ctx, cem)) }
-			return puncher{start: sync.OnceFunc(func() { time.AfterFunc(3*time.Second, punch) })}
+			return puncher{dialOnly{direct}, cem.ID, sync.OnceFunc(func() { time.AfterFunc(succeedsAfter, punch) })}
 		})
 		o.ann.dismiss(o.bob, &o.key)
 		o.ann.hasWork("acme/plan")
 		o.ann.hasPending("")
 	})
+}
+
+// The relay has shown that Cem is online, even if it closes the circuit during the punch.
+func TestRemovalNamesTheWorkBehindAFailedHolePunch(t *testing.T) {
+	for _, circuit := range []time.Duration{time.Hour, 3 * time.Second} {
+		inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
+			o.returnUnconnected(func(ann *person, cem peer.AddrInfo) replica.Locator {
+				ann.host = hostBehindRouter{ann.host, cem.ID, time.Now().Add(circuit)}
+				return puncher{dialOnly{ann.host}, cem.ID, func() {}}
+			})
+			o.ann.dismiss(o.bob, &o.key)
+			o.ann.hasPending("acme:work plan:work ")
+		})
+	}
 }

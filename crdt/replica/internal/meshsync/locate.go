@@ -178,7 +178,8 @@ func (d *Doc) Reachable(ctx context.Context, c *mesh.Circle) (list []peer.ID) {
 }
 
 // Search looks for a member that is not connected, which may be at the addresses of p. Without a Locator it does nothing.
-// A member that answers gets the time that its handshake or hole punch needs.
+// A member that answers gets the time that its handshake or hole punch needs. The error is [dialerr.ErrNoHole] if
+// only a limited relay has reached it.
 func (m *Mesh) Search(ctx context.Context, device commit.Author, p peer.AddrInfo) error {
 	if m.o.Locator == nil || redial.Connected(m.o.Station.Host, p.ID) {
 		return nil
@@ -189,9 +190,18 @@ func (m *Mesh) Search(ctx context.Context, device commit.Author, p peer.AddrInfo
 	defer cancel()
 	err := netpath.Err(search, m.locate(search, mesh.Dial{To: device, Search: true}))
 	if m.o.Station.Host.Network().Connectedness(p.ID) == network.Limited {
-		err = redial.Direct(ctx, m.o.Station.Host, p.ID)
+		err = m.awaitPunch(ctx, p.ID)
 	}
 	return errors.Join(unremembered, err)
+}
+
+// awaitPunch waits for a direct connection to a relayed peer. The end of its circuit, or of ctx, is a failed punch too.
+func (m *Mesh) awaitPunch(ctx context.Context, p peer.ID) error {
+	_ = redial.Direct(ctx, m.o.Station.Host, p) // the connection shows the outcome
+	if redial.Connected(m.o.Station.Host, p) {
+		return nil
+	}
+	return errors.Join(dialerr.ErrNoHole, ctx.Err())
 }
 
 // NoDial returns a context whose streams use existing connections only, so that the dialler alone schedules dials.

@@ -26,6 +26,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -165,6 +166,7 @@ type reporter struct {
 
 	report   meshsync.Report
 	reported bool
+	relayed  bool // the last dial has reached it only through a limited relay, so it is online but can send nothing
 }
 
 func (m *reporter) Leaves() bool { return m.leaves }
@@ -174,9 +176,11 @@ func (m *reporter) isConnected() bool {
 }
 
 func (m *reporter) Dial(ctx context.Context) {
-	if m.of.spaces.station.Online() {
-		_ = m.of.spaces.mesh.Search(ctx, m.device, peer.AddrInfo{ID: m.peer}) // the connection shows the outcome
+	if !m.of.spaces.station.Online() {
+		return
 	}
+	err := m.of.spaces.mesh.Search(ctx, m.device, peer.AddrInfo{ID: m.peer})
+	m.relayed = errors.Is(err, dialerr.ErrNoHole) // the connection shows any other outcome
 }
 
 func (m *reporter) KeepAlive(ctx context.Context) { m.of.spaces.mesh.KeepAlive(ctx, m.device) }
@@ -186,8 +190,9 @@ func (m *reporter) Ask(ctx context.Context) (online bool) {
 	if m.of.depth == AbsentToo {
 		m.Dial(ctx)
 	}
-	if !m.isConnected() { // a search outlasts SilenceMax only if the member has answered
-		return ctx.Err() != nil && time.Since(dialled) > meshsync.SilenceMax
+	if !m.isConnected() {
+		hasAnswered := ctx.Err() != nil && time.Since(dialled) > meshsync.SilenceMax // no other search lasts that long
+		return hasAnswered || m.relayed
 	}
 
 	began := time.Now()
@@ -211,7 +216,7 @@ func (m *reporter) Ask(ctx context.Context) (online bool) {
 	if time.Since(began) < redial.QuietTime {
 		m.Dial(ctx)
 	}
-	return m.isConnected() || time.Since(began) >= redial.QuietTime
+	return m.isConnected() || m.relayed || time.Since(began) >= redial.QuietTime
 }
 
 func (m *reporter) Differs(doc commit.ID) (version wire.Digest, differs bool) {
