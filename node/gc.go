@@ -51,7 +51,15 @@ func (n *Node) GC(ctx context.Context, o GCOptions) (_ GCResult, err error) {
 
 	if s, onDisk := n.state.(*repo.State); onDisk && !o.DryRun {
 		s.RemoveCopies()
+		defer n.tidyState(s)
 	}
 	res, err := n.collector.GC(ctx, o.DryRun)
 	return GCResult(res), err
+}
+
+// tidyState frees the space of deleted records. Its failure takes nothing from the collection before it.
+func (n *Node) tidyState(s *repo.State) {
+	if err := s.Tidy(); err != nil {
+		n.log.Warn("free the space of deleted records", "err", err)
+	}
 }

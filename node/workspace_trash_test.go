@@ -92,7 +92,7 @@ func (n *teamNode) addPage(w *replica.Workspace, number int) {
 	}))
 }
 
-// A running repo has 36 MB of mostly sparse files. What remains beyond them is the history of the index, 1.4 to 1.8 MB.
+// A running repo has 36 MB of mostly sparse files. What remains beyond them is the history of the index, about 0.8 MB.
 func TestExpiredPagesFreeTheirSpace(t *testing.T) {
 	testbed.Long(t)
 	const pages = 1000
@@ -133,7 +133,7 @@ func TestExpiredPagesFreeTheirSpace(t *testing.T) {
 		for _, n := range all {
 			after := n.diskSize()
 			t.Logf("%s: %d bytes before, %d with the pages, %d afterwards", n.name, before[n], full[n], after)
-			if limit := before[n]*11/10 + 1e6; after > limit {
+			if limit := before[n] + min(before[n]/10, 1e6); after > limit {
 				t.Errorf("%s is left with %d bytes, want at most %d", n.name, after, limit)
 			}
 		}

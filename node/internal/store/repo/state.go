@@ -131,11 +131,18 @@ func (s *State) Erase(_ context.Context, prefixes []string) error {
 // Reclaim gives back the space of the deleted keys that begin with one of the prefixes, if the disk has the room for
 // that. Other writes wait meanwhile.
 func (s *State) Reclaim(_ context.Context, prefixes []string) error {
+	return s.shrink(func(db *statedb.DB) error { return db.Reclaim(prefixes) })
+}
+
+// Tidy is Reclaim for all keys, if the state is small.
+func (s *State) Tidy() error { return s.shrink((*statedb.DB).Tidy) }
+
+func (s *State) shrink(reclaim func(*statedb.DB) error) error {
 	db, ok := s.db.(*statedb.DB)
 	if !ok {
 		return nil // the migration does that
 	}
-	if err := db.Reclaim(prefixes); err != nil && !errors.Is(err, volume.ErrFull) {
+	if err := reclaim(db); err != nil && !errors.Is(err, volume.ErrFull) {
 		return fmt.Errorf("shrink state: %w", err)
 	}
 	return nil

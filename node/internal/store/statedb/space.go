@@ -2,6 +2,7 @@ package statedb
 
 import (
 	"errors"
+	"math"
 	"os"
 	"path/filepath"
 
@@ -21,6 +22,9 @@ const (
 
 // reclaimSizeMin is the size in bytes below which Reclaim leaves a prefix to Pebble's own compactions.
 const reclaimSizeMin = 1 << 20
+
+// tidySizeMax is the size in bytes up to which Tidy rewrites the database, while all writers wait.
+const tidySizeMax = 16 << 20
 
 // A compactionMode says who starts an instance's compactions.
 type compactionMode int
@@ -47,7 +51,12 @@ func (db *DB) roomToCompact(mode compactionMode) error {
 
 // Reclaim gives back the space of the deleted entries with one of the prefixes. Pebble would keep it until further
 // writes happen to cause a compaction there. The cost follows the entries that remain, and other writers wait meanwhile.
-func (db *DB) Reclaim(prefixes []string) error {
+func (db *DB) Reclaim(prefixes []string) error { return db.reclaim(prefixes, math.MaxUint64) }
+
+// Tidy is Reclaim for all keys of a small datastore, in which deleted entries can outweigh the others.
+func (db *DB) Tidy() error { return db.reclaim([]string{"/"}, tidySizeMax) }
+
+func (db *DB) reclaim(prefixes []string, sizeMax uint64) error {
 	return db.withTurn(func() error {
 		if err := db.prepareWrite(); err != nil {
 			return err
@@ -64,7 +73,7 @@ func (db *DB) Reclaim(prefixes []string) error {
 			size += inTables
 			raw = append(raw, []byte(p))
 		}
-		if size < reclaimSizeMin {
+		if size < reclaimSizeMin || size > sizeMax {
 			return nil
 		}
 		return db.rewrite(raw)
