@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/app"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -137,6 +138,22 @@ func TestACopyNeedsItsAttachments(t *testing.T) {
 	same(t, len(must(x.his.Docs(ctx))), 2)
 }
 
+func TestAReaderTakesPagesOutButPutsNoneIn(t *testing.T) {
+	ctx, x := patient(t), newWiki(t)
+	w := must(device(t, "").JoinWorkspace(ctx, must(x.hers.Invite(ctx, app.Read)), "acme"))
+	dir := filepath.Join(t.TempDir(), "acme")
+	must(w.Export(ctx, dir, app.ExportOptions{}))
+	own := must(app.Copy(ctx, must(app.LoadIn[wikiPage](ctx, w, "plan")), "mine"))
+
+	if _, err := app.CopyIn(ctx, w, own, "copy"); !errors.Is(err, app.ErrRole) {
+		t.Errorf("a reader's copy: %v, want %v", err, app.ErrRole)
+	}
+	if _, err := w.Import(ctx, dir); !errors.Is(err, app.ErrRole) {
+		t.Errorf("a reader's import: %v, want %v", err, app.ErrRole)
+	}
+	same(t, len(must(w.Docs(ctx))), 2)
+}
+
 func TestAnImportEqualsItsExport(t *testing.T) {
 	ctx, x := patient(t), newWiki(t)
 	dir := filepath.Join(t.TempDir(), "acme")
@@ -209,16 +226,19 @@ func TestAnImportChangesNothingUnlessAllIsValid(t *testing.T) {
 		entry, page string
 		want        error
 	}{
-		"a name that is taken":  {`"name":"taken","file":"b.json"`, `{}`, app.ErrName},
-		"a name given twice":    {`"name":"a","file":"b.json"`, `{}`, app.ErrName},
-		"a name with a slash":   {`"name":"CI/CD","file":"b.json"`, `{}`, app.ErrName},
-		"a missing page":        {`"file":"c.json"`, `{}`, app.ErrNoExport},
-		"a truncated page":      {`"file":"b.json"`, `{"a":`, app.ErrNoExport},
-		"a page without keys":   {`"file":"b.json"`, `[1]`, app.ErrNoExport},
-		"a missing attachment":  {`"file":"b.json"`, `{"a":{"$attachment":{"root":"x"}}}`, app.ErrNoExport},
-		"a delta that retains":  {`"file":"b.json"`, `{"a":{"$delta":[{"retain":5}]}}`, app.ErrNoExport},
-		"a path to the outside": {fmt.Sprintf(`"file":%q`, secret), `{}`, app.ErrNoExport},
-		"a link to the outside": {`"file":"link.json"`, `{}`, app.ErrNoExport},
+		"a name that is taken":   {`"name":"taken","file":"b.json"`, `{}`, app.ErrName},
+		"a name given twice":     {`"name":"a","file":"b.json"`, `{}`, app.ErrName},
+		"a name with a slash":    {`"name":"CI/CD","file":"b.json"`, `{}`, app.ErrName},
+		"a missing page":         {`"file":"c.json"`, `{}`, app.ErrNoExport},
+		"a truncated page":       {`"file":"b.json"`, `{"a":`, app.ErrNoExport},
+		"a page without keys":    {`"file":"b.json"`, `[1]`, app.ErrNoExport},
+		"a missing attachment":   {`"file":"b.json"`, `{"a":{"$attachment":{"root":"x"}}}`, app.ErrNoExport},
+		"a delta that retains":   {`"file":"b.json"`, `{"a":{"$delta":[{"retain":5}]}}`, app.ErrNoExport},
+		"a key that is too long": {`"file":"b.json"`, `{"` + strings.Repeat("k", 1<<16) + `":1}`, app.ErrNoExport},
+		"too many edits":         {`"file":"b.json"`, `{"a":{"$text":"` + strings.Repeat("x", crdt.TransactionSizeMax) + `"}}`, crdt.ErrFull},
+		"too many values":        {`"file":"b.json"`, `{"a":[` + strings.Repeat("0,", 2<<20) + `0]}`, crdt.ErrFull},
+		"a path to the outside":  {fmt.Sprintf(`"file":%q`, secret), `{}`, app.ErrNoExport},
+		"a link to the outside":  {`"file":"link.json"`, `{}`, app.ErrNoExport},
 	} {
 		dir := t.TempDir()
 		manifest := `{"format":1,"pages":[{"name":"a","file":"a.json"},{` + c.entry + `}]}`

@@ -1,6 +1,7 @@
 package app_test
 
 import (
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -52,6 +53,10 @@ func TestAnEmptyPageBecomesItsTwin(t *testing.T) {
 		p.Cards.Append(Card{Title: "late"})
 		check(p.Body.Apply(app.Delta{{Insert: "🚀 "}, {Retain: 3, Attributes: app.Attributes{"bold": true}}, {Delete: 2}}))
 	})
+	x.deliver(t)
+	dir := filepath.Join(t.TempDir(), "acme")
+	must(x.hers.Export(ctx, dir, app.ExportOptions{}))
+	same(t, len(must(filepath.Glob(filepath.Join(dir, "pages", "today*")))), 2)
 	merge()
 	mentionStaysFixed(t, page)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -61,7 +62,7 @@ type exporter[A io.ReadCloser] struct {
 }
 
 func (x *exporter[A]) run(ctx context.Context) error {
-	pages, err := x.workspace.Docs(ctx)
+	pages, err := x.pages(ctx)
 	if err != nil {
 		return err
 	}
@@ -80,6 +81,21 @@ func (x *exporter[A]) run(ctx context.Context) error {
 		}
 	}
 	return x.sendJSON(manifestPath, x.manifest)
+}
+
+// pages returns the listed pages, and the merged twins with edits that their page lacks.
+func (x *exporter[A]) pages(ctx context.Context) ([]replica.WorkspaceDoc, error) {
+	pages, err := x.workspace.Docs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	twins, err := x.workspace.Twins(ctx)
+	for _, twin := range twins {
+		if !slices.ContainsFunc(pages, func(p replica.WorkspaceDoc) bool { return p.ID == twin.ID }) {
+			pages = append(pages, replica.WorkspaceDoc{ID: twin.ID, Name: twin.Page.Name})
+		}
+	}
+	return pages, err
 }
 
 // absentPages returns the pages that a partial export does not wait for.

@@ -3,6 +3,7 @@ package pagefiles
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
@@ -116,11 +118,34 @@ func (im *importer) check(ctx context.Context) error {
 		if !ok {
 			return fmt.Errorf("%w: it lacks the page %.200q", ErrMalformed, p.File)
 		}
-		if _, err := im.decode(p, data, im.blobByOldRoot); err != nil {
+		root, err := im.decode(p, data, im.blobByOldRoot)
+		if err == nil {
+			err = rehearse(p, root)
+		}
+		if err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrMalformed, p.File, err)
 		}
 	}
 	return ctx.Err()
+}
+
+// rehearse writes a page into a document in memory, since only its edits show whether it exceeds a limit.
+func rehearse(p Page, root *docvalue.Node) error {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	first, head, err := crdt.CreatePrivate(key, crdt.PrivateGenesis{Recovery: replica.NewRecoveryKey().Card()})
+	if err != nil {
+		return err
+	}
+	doc := crdt.New(head.ID, commit.AuthorOf(key), nil)
+	if _, err := doc.Apply([]block.Block{first}, []crdt.Head{head}); err != nil {
+		return err
+	}
+	if _, head, err = doc.Rekey(key, 0); err != nil {
+		return err
+	}
+
+	empty := docvalue.New(docvalue.Object)
+	return doc.Transact(docvalue.Edit{Version: []commit.ID{head.ID}, Base: empty, Draft: root, Now: empty, Formats: p.Formats}.Write)
 }
 
 func (im *importer) blobByOldRoot(root, _ string) (commit.Blob, error) {
