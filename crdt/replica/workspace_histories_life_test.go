@@ -17,13 +17,24 @@ const storyTrashTime = time.Minute
 
 // life is the part of a story in which pages are deleted. It has its own generator, so a seed keeps its other steps.
 type life struct {
-	dice     *rand.Rand
-	names    map[commit.ID]string
-	deleters map[copyOfPage]bool
-	deleted  map[commit.ID]time.Time // when each page was first deleted
-	purged   map[commit.ID]bool
-	had      map[copyOfPage]bool // since the last look
+	dice      *rand.Rand
+	names     map[commit.ID]string
+	adoption  adoption
+	forgotten map[copyOfPage]bool // as the remedy for NeedCopy
+	deleters  map[copyOfPage]bool
+	deleted   map[commit.ID]time.Time // when each page was first deleted
+	purged    map[commit.ID]bool
+	had       map[copyOfPage]bool // since the last look
 }
+
+// adoption says when the owner has the workspace own its new pages.
+type adoption int
+
+const (
+	adoptsNever adoption = iota
+	adoptsFirst
+	adoptsHalfway
+)
 
 type copyOfPage struct {
 	who  int
@@ -33,12 +44,26 @@ type copyOfPage struct {
 func newLife(seed uint64) life {
 	return life{
 		dice: rand.New(rand.NewPCG(seed, 1)), names: make(map[commit.ID]string), deleters: make(map[copyOfPage]bool),
+		adoption: []adoption{adoptsNever, adoptsFirst, adoptsNever, adoptsHalfway}[seed%4], forgotten: make(map[copyOfPage]bool),
 		deleted: make(map[commit.ID]time.Time), purged: make(map[commit.ID]bool), had: make(map[copyOfPage]bool),
 	}
 }
 
 func (s *story) options() replica.Options {
 	return replica.Options{Locator: new(dialOnly), TrashTime: storyTrashTime}
+}
+
+func (s *story) ownNewPages() {
+	s.log("the workspace owns its new pages")
+	s.expect("own new pages", s.people[0].acme().OwnNewDocs(s.ctx), nil)
+}
+
+// settleOptions has the recovery key only if a member may own a page.
+func (s *story) settleOptions() replica.SettleOptions {
+	if s.adoption == adoptsFirst {
+		return replica.SettleOptions{}
+	}
+	return replica.SettleOptions{Key: &s.key}
 }
 
 // live follows each step.
@@ -166,6 +191,11 @@ func (s *story) takeOver(heir int) {
 	notes := s.writeLast(0)
 	s.log("%d takes over", heir)
 	_, pending, err := s.people[heir].acme().TakeOver(s.ctx, s.people[0].Author(), s.key)
+
+	// The heir's new role makes the entry valid of a page whose only copy the heir has forgotten. It is lost, and unlisted.
+	pending = slices.DeleteFunc(pending, func(d replica.PendingDoc) bool {
+		return s.forgotten[copyOfPage{heir, d.ID}] && s.people[heir].acme().Unlist(s.ctx, d.ID.String()) == nil
+	})
 	if err != nil || len(pending) > 0 {
 		s.t.Errorf("the takeover leaves %v: %v", pending, err)
 	}
@@ -212,7 +242,7 @@ func (s *story) hasWritten(who int, page commit.ID) bool {
 	return slices.ContainsFunc(s.notes, func(n *note) bool { return n.author == who && n.page == page })
 }
 
-// about describes the title, the former members and the creators, as a person sees them.
+// about describes the title, the former members, the owners and the creators, as a person sees them.
 func (s *story) about(who int) string {
 	w := s.people[who].acme()
 	var former []string
@@ -221,7 +251,7 @@ func (s *story) about(who int) string {
 	}
 	slices.Sort(former)
 
-	text := fmt.Sprint(must.Get(w.Title(s.ctx)), former)
+	text := fmt.Sprint(must.Get(w.Title(s.ctx)), former, must.Get(w.Ownership(s.ctx)))
 	for _, d := range must.Get(w.Docs(s.ctx)) {
 		creation, _ := w.Creator(s.ctx, d.ID.String()) // a lost page has none for anybody
 		text += fmt.Sprint(creation)

@@ -87,7 +87,10 @@ func TestWorkspaceHistories(t *testing.T) {
 			latency := choose(s, 5*time.Millisecond, 40*time.Millisecond, 300*time.Millisecond)
 			inLabWith(t, latency, func(l *lab) {
 				s.begin(l)
-				for range 10 {
+				for i := range 10 {
+					if s.adoption == adoptsHalfway && i == 5 {
+						s.ownNewPages()
+					}
 					s.step()
 					s.live()
 				}
@@ -148,6 +151,9 @@ func (s *story) begin(l *lab) {
 	must.Get(s.people[0].CreateWorkspace(s.ctx, "acme", replica.PrivateOptions{Recovery: s.key.Card(), Members: members}))
 	if s.dice.IntN(4) == 0 {
 		s.hireKeeper()
+	}
+	if s.adoption == adoptsFirst {
+		s.ownNewPages()
 	}
 	for _, p := range s.people[1:] {
 		s.people[0].carry("acme", p)
@@ -389,7 +395,7 @@ func (s *story) heal() {
 	}
 	for range 8 {
 		time.Sleep(15 * time.Second)
-		must.Get(s.people[0].acme().Settle(s.ctx, replica.SettleOptions{Key: &s.key}))
+		must.Get(s.people[0].acme().Settle(s.ctx, s.settleOptions()))
 		time.Sleep(5 * time.Second)
 
 		complete := true
@@ -418,6 +424,7 @@ func (s *story) remedy(who int, d replica.PendingDoc) {
 		}
 	case replica.NeedCopy:
 		s.done(p.Forget(s.ctx, d.ID.String()))
+		s.forgotten[copyOfPage{who, d.ID}] = true
 	case "work":
 		for _, x := range s.changes {
 			s.invite(who, x.target)
