@@ -288,17 +288,19 @@ habits: $(RELEASES)/p2pnode-0.3.0 $(RELEASES)/p2pnode-0.4.0 | dist
 		-habits.0.3.0 "$(realpath $(RELEASES)/p2pnode-0.3.0)" -habits.0.4.0 "$(realpath $(RELEASES)/p2pnode-0.4.0)" >dist/habits.log; \
 		status=$$?; grep -vE '^ *(===|--- PASS)' dist/habits.log; exit $$status
 
-# Workspaces: seeded histories of their rules; then, on Linux, ten daemons with 1,000 documents, and a member on 0.4.0.
+# Workspaces: seeded histories of their rules; then, on Linux, ten daemons with 1,000 documents, and members on 0.4.0 and 0.5.0.
 .PHONY: workspaces
 workspaces: FIRST = $(shell date +%s)000
-workspaces: $(RELEASES)/p2pnode-0.4.0
+workspaces: $(RELEASES)/p2pnode-0.4.0 $(RELEASES)/p2pnode-0.5.0
 	$(GO) test -count=1 -timeout 1h -v ./crdt/replica/internal/workspace -seed $(FIRST) -histories $(call size,40,20000)
 	GOGC=400 $(GO) test -count=1 -timeout 4h ./crdt/replica -run TestLongHistories -histories.first $(FIRST) -histories.long $(call size,20,20000)
 	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/workspaces -workspaces.docs $(call size,10,1000) \
-		-workspaces.0.4.0 "$(realpath $(RELEASES)/p2pnode-0.4.0)"
+		-workspaces.0.4.0 "$(realpath $(RELEASES)/p2pnode-0.4.0)" \
+		-workspaces.0.5.0 "$(realpath $(RELEASES)/p2pnode-0.5.0)" -workspaces.seed $(FIRST) -workspaces.lives $(call size,2,20)
 
 COMMIT_0.3.0 = 2597e2ca
 COMMIT_0.4.0 = 68f11c2f
+COMMIT_0.5.0 = 6fb56b76
 $(RELEASES)/p2pnode-0.%: | dist
 	if git cat-file -e $(COMMIT_0.$*) 2>/dev/null; then \
 		mkdir -p dist/_build-0.$* && git archive $(COMMIT_0.$*) | tar -x -C dist/_build-0.$* && \

@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/doc/pagefiles"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 // moveOperations returns the rows of operations that copy, export and import pages.
@@ -53,7 +54,7 @@ func movePage(halfway func(*member, *file)) func(*member, *file) {
 		halfway(m, nil)
 
 		second = m.reopenWorkspace(second)
-		if got := m.readPageAttachment(second); !bytes.Equal(got, content) {
+		if got := m.readPageAttachment(m.node, second); !bytes.Equal(got, content) {
 			violate(keptIsReadable, "an imported attachment reads %q, want %q", got, content)
 		}
 		must(second.Forget(m.ctx()), "forget the workspace")
@@ -67,13 +68,13 @@ func (m *member) reopenWorkspace(w *replica.Workspace) *replica.Workspace {
 	return w
 }
 
-func (m *member) readPageAttachment(w *replica.Workspace) []byte {
+func (m *member) readPageAttachment(n *node.Node, w *replica.Workspace) []byte {
 	page, err := w.Open(m.ctx(), "page")
 	require(err, keptIsReadable, "open an imported page")
 	value, _, err := page.Get(m.ctx(), "file")
 	require(err, keptIsReadable, "read an imported page")
 	blob, _ := value.(commit.Blob) // opening the zero Blob fails
-	attachment, err := m.node.OpenAttachment(m.ctx(), blob)
+	attachment, err := n.OpenAttachment(m.ctx(), blob)
 	require(err, keptIsReadable, "open an imported attachment")
 	defer attachment.Close()
 	content, err := io.ReadAll(attachment)

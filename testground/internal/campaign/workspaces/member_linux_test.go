@@ -4,6 +4,7 @@ package workspaces
 
 import (
 	"flag"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,18 +26,36 @@ func program(t *testing.T) string {
 // A member works in the workspace "acme", through its daemon.
 type member struct {
 	*control.Client
-	t       *testing.T
-	process *process.Process
+	t    *testing.T
+	node process.P2PNode
 }
 
 func start(t *testing.T, binary string) *member {
-	n := process.P2PNode{Binary: binary, Repo: t.TempDir(), Tied: true}
-	must.Succeed(t, n.Start(t.Context()))
-	t.Cleanup(n.Kill)
+	m := &member{t: t, node: process.P2PNode{Binary: binary, Repo: t.TempDir(), Tied: true}}
+	m.resume()
+	m.node.Listen, _, _ = strings.Cut(m.node.Addr(), "/p2p/") // so that the others find it after a stop
+	return m
+}
 
-	client := must.Get(control.Dial(t.Context(), n.Repo))
-	t.Cleanup(func() { client.Close() })
-	return &member{Client: client, t: t, process: n.Process}
+func (m *member) stop() { m.node.Kill() }
+
+func (m *member) resume() {
+	must.Succeed(m.t, m.node.Start(m.t.Context()))
+	m.t.Cleanup(m.node.Kill)
+
+	client := must.Get(control.Dial(m.t.Context(), m.node.Repo))
+	m.t.Cleanup(func() { client.Close() })
+	m.Client = client
+}
+
+// run returns the output of a command, which works on the repo itself while the daemon is stopped.
+func (m *member) run(args ...string) string {
+	m.t.Helper()
+	out, err := m.node.Command(m.t.Context(), args...)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return strings.TrimSpace(out)
 }
 
 // patience bounds the wait for another daemon.
@@ -75,6 +94,6 @@ func (m *member) awaitComplete() {
 }
 
 // resident returns the daemon's resident memory in MB, with the pages of its program.
-func (m *member) resident() int { return int(must.Get(m.process.Memory()).RSS / 1e6) }
+func (m *member) resident() int { return int(must.Get(m.node.Memory()).RSS / 1e6) }
 
-func (m *member) cpuTime() time.Duration { return must.Get(process.CPUTime(m.process.Pid())) }
+func (m *member) cpuTime() time.Duration { return must.Get(process.CPUTime(m.node.Pid())) }
