@@ -230,3 +230,15 @@ func (s *rules) accepts(author commit.Author, a *commit.Amendment) bool {
 	}
 	return a.Revocation == nil || role >= commit.Manage
 }
+
+// acceptsFirst reports whether a first commit may give its author and some others these roles.
+func acceptsFirst(delegated bool, author commit.Role, others []commit.Role) bool {
+	key := slices.Index(others, commit.Recovery)
+	if key < 0 || slices.Contains(others[key+1:], commit.Recovery) {
+		return false
+	}
+	if !delegated {
+		return author == commit.Owner
+	}
+	return (author == commit.Write || author == commit.Manage) && slices.Contains(others, commit.Owner)
+}

@@ -35,6 +35,9 @@ func (m *team) play() {
 	}()
 	// Few devices meet more often, and cost fewer signatures.
 	people := m.devices[1 : len(m.devices)-1]
+	if m.isDelegated() { // the creator takes part
+		people = people[1:]
+	}
 	m.rng.Shuffle(len(people), func(i, k int) { people[i], people[k] = people[k], people[i] })
 	m.devices = append(m.devices[:4+m.rng.IntN(3)], m.device("R"))
 	var grants []commit.Grant

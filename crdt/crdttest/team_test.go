@@ -23,7 +23,7 @@ type identity struct {
 	card    commit.Card
 }
 
-// identities returns the devices of a team: A1 creates the document, K is only ever a keeper, and R is the recovery key.
+// identities returns the devices of a team: A1 owns the document, K is only ever a keeper, and R is the recovery key.
 func identities() (list []identity) {
 	for i, name := range []string{"A1", "A2", "B1", "B2", "C1", "C2", "X1", "Y1", "K", "R"} {
 		key := keyOf(i)
@@ -71,17 +71,28 @@ func newTeam(t *testing.T, seed uint64, all []identity) *team {
 	for i, who := range all {
 		m.devices = append(m.devices, &device{replica: &replica{number: i, key: who.signing, all: stored}, identity: who})
 	}
-	creator := m.device("A1")
-	first, head, err := crdt.CreatePrivate(creator.key, crdt.PrivateGenesis{Person: creator.card.Person, Recovery: m.device("R").card})
+	owner := m.device("A1")
+	creator, genesis := owner, crdt.PrivateGenesis{Recovery: m.device("R").card}
+	if m.isDelegated() {
+		m.devices[1], m.devices[2] = m.devices[2], m.devices[1]
+		creator = m.devices[1]
+		genesis.Role = pick(m.rng, []commit.Role{commit.Write, commit.Manage})
+		genesis.Members = give(owner, commit.Owner)
+	}
+	genesis.Person = creator.card.Person
+	first, head, err := crdt.CreatePrivate(creator.key, genesis)
 	m.must(err)
 	m.id = head.ID
 	m.add(first, head, version{})
 	for _, d := range m.devices {
 		m.start(d)
 	}
-	m.pull(creator, m.all)
+	m.pull(owner, m.all)
 	return m
 }
+
+// isDelegated reports whether B1, as the second device, creates the document for A1.
+func (m *team) isDelegated() bool { return m.seed%4 == 3 }
 
 func (m *team) fail(format string, args ...any) {
 	m.t.Helper()
