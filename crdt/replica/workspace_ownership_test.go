@@ -1,14 +1,20 @@
 package replica_test
 
 import (
+	"bufio"
+	"bytes"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -195,11 +201,60 @@ func TestOwnershipWaitsForAKeepersUpgrade(t *testing.T) {
 		keeper.host.RemoveStreamHandler(keep.DelegatedProtocol)
 		settle()
 		o.bob.add("notes")
-		refuses(t, "an old keeper", o.bob.acme().WaitKept(o.ctx), replica.ErrNotServed)
+		refuses(t, "an old keeper", o.bob.acme().WaitKept(o.ctx), replica.ErrKeeperFailed)
 		keeper.expectKept(2)
 
 		keeper = o.keeperFor(keeper.quit(), replica.KeepOptions{}, o.ann)
 		o.connect(keeper, o.bob)
 		keeper.expectKept(3)
+	})
+}
+
+// Release 0.5.0 would penalise the sender of a delegated first commit, and stops at the mark.
+func TestOwnershipMarksOnlyDelegatedBundles(t *testing.T) {
+	inOwningOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
+		for creator, want := range map[*person]bool{o.ann: false, o.bob: true} {
+			d := creator.add("")
+			proof := wire.Proof(d.ID(), o.cem.host.ID(), creator.host.ID())
+			pull := wire.Request{Kind: wire.Pull, Topic: wire.Topic(d.ID()), Proof: proof, Have: must.Get(d.Heads(o.ctx))}
+			answer := o.rawAnswer(o.cem.host, creator, pull.AppendPrivate(nil)) // too short to be compressed
+			if marked := bytes.HasSuffix(answer, []byte{3, 0}); marked != want {
+				t.Errorf("the answer is %x, want the mark: %t", answer, want)
+			}
+		}
+	})
+}
+
+// News has no such mark.
+func TestOwnershipSendsNoFirstCommitAsNews(t *testing.T) {
+	inOwningOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
+		var heard sync.Map // has the CIDs of commits
+		o.cem.quit()
+		listener := &person{l: o.lab, host: o.host(3)}
+		listener.host.SetStreamHandler(wire.PrivateProtocol, func(s network.Stream) {
+			defer s.Reset()
+			in := bufio.NewReader(s)
+			if kind, _ := in.ReadByte(); wire.Kind(kind) != wire.Feed {
+				return
+			}
+			for frame, err := wire.ReadFeed(in); err == nil; frame, err = wire.ReadFeed(in) {
+				news, _ := frame.(wire.News)
+				for _, b := range news.Blocks {
+					heard.Store(b.Cid(), true)
+				}
+			}
+		})
+		o.connect(listener, o.ann)
+		settle()
+
+		notes := o.bob.add("notes")
+		settle()
+		edit(t, notes, set("v", 2))
+		settle()
+		_, first := heard.Load(notes.ID().Cid())
+		_, last := heard.Load(must.Get(notes.Heads(o.ctx))[0].Cid())
+		if first || !last {
+			t.Errorf("the news had the first commit: %t, and the last: %t", first, last)
+		}
 	})
 }

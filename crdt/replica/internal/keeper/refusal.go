@@ -44,7 +44,7 @@ func (e Refusal) Unwrap() error {
 	switch keep.Status(e) {
 	case keep.NotKeeper, keep.NotGranted:
 		return ErrNoKeeper
-	case keep.NotServed, keep.NotMember, keep.Dropped, keep.Outdated:
+	case keep.NotServed, keep.NotMember, keep.Dropped:
 		return ErrNotServed
 	case keep.OwnerQuota, keep.TotalQuota:
 		return ErrQuota
