@@ -84,7 +84,7 @@ func (c *Client) WatchWorkspace(ctx context.Context, workspace string) iter.Seq2
 }
 
 // RevokeInWorkspace removes a person, or one device, from all documents of a workspace. Without the recovery key, which
-// may be "", those that the member has created stay pending, and no owner can be removed.
+// may be "", those that the member owns stay pending, and no owner can be removed.
 // The daemon does not store the key.
 func (c *Client) RevokeInWorkspace(ctx context.Context, workspace, member, key string, device bool) (WorkspaceRemoval, error) {
 	form := url.Values{"workspace": {workspace}, "member": {member}, "key": {key}}

@@ -227,6 +227,9 @@ func (s *server) memberRoutes() []route {
 		{"GET", "workspace/creator", s.events(s.onWorkspace(workspaceCreator))},
 		{"GET", "workspace/delivery", s.events(s.onWorkspace(workspaceDelivery))},
 		{"POST", "workspace/wait", s.events(s.onWorkspace(workspaceWaitDelivered))},
+		// api_workspace_ownership.go
+		{"POST", "workspace/own-new", s.events(s.onWorkspace(workspaceOwnNew))},
+		{"GET", "workspace/ownership", s.events(s.onWorkspace(workspaceOwnership))},
 		// api_workspace_leave.go
 		{"POST", "workspace/leave", s.events(s.onWorkspace(workspaceLeave))},
 		{"POST", "workspace/take-over", s.events(s.onWorkspace(workspaceTakeOver))},

@@ -44,7 +44,8 @@ func readingLines(folder, head, name string) map[string]string {
 		"key export": "site site.key", "name resolve": name,
 		"doc get": "notes", "doc at": "notes " + head, "doc log": "notes", "doc export": "notes notes.car", "doc writers": "notes",
 		"doc cat": "notes /file", "doc attachments": "notes", "doc watch": "notes", "doc changes": "notes",
-		"doc keeper ls": "notes", "workspace keeper ls": "acme", "workspace members": "acme", "workspace status": "acme", "workspace watch": "acme",
+		"workspace ownership": "acme",
+		"doc keeper ls":       "notes", "workspace keeper ls": "acme", "workspace members": "acme", "workspace status": "acme", "workspace watch": "acme",
 		"workspace trash": "acme", "workspace title": "acme", "workspace former": "acme", "workspace creator": "acme plan",
 		"workspace export": "acme files",
 	}

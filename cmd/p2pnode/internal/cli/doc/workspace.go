@@ -2,6 +2,7 @@ package doc
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,7 +13,7 @@ import (
 
 func workspaceCommand(a *app) *cobra.Command {
 	cmd := env.Group("workspace", "Share many private documents with the same members", workspaceCreateCommand(a), workspaceKeeperCommand(a),
-		workspaceLeaveCommand(a), workspaceTakeOverCommand(a))
+		workspaceLeaveCommand(a), workspaceTakeOverCommand(a), workspaceOwnNewCommand(a), workspaceOwnershipCommand(a))
 	cmd.Long = "A workspace is a set of private documents with the same members, keepers and recovery key. The commands\n" +
 		"of \"p2pnode doc\" take one of its documents by ID or as WORKSPACE/NAME, and fetch it if need be."
 	cmd.AddCommand(workspaceExportCommand(a), workspaceImportCommand(a))
@@ -33,17 +34,28 @@ func forIndex(cmd *cobra.Command, use, short, long string) *cobra.Command {
 
 func workspaceCreateCommand(a *app) *cobra.Command {
 	var card string
+	var ownNew bool
 	cmd := a.docNew("create WORKSPACE", "Create a workspace, and print its ID and recovery key", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			if card == "" && cmd.Flags().Changed("recovery") {
 				return env.Usage("--recovery is empty: pass the card of a recovery key")
 			}
-			return a.created(b.CreateWorkspace(cmd.Context(), args[0], card))
+			index, err := b.CreateWorkspace(cmd.Context(), args[0], card)
+			if err != nil || !ownNew {
+				return a.created(index, err)
+			}
+
+			// The workspace exists now, so its recovery key is printed in any case.
+			if err := b.OwnNewInWorkspace(cmd.Context(), index.ID); err != nil {
+				return cmp.Or(a.created(index, nil), fmt.Errorf("the workspace was created, but needs \"p2pnode workspace own-new\": %w", err))
+			}
+			return a.created(index, nil)
 		})
 	cmd.Long = "Create a workspace, which this device owns, and print its ID. The recovery key is printed once: on\n" +
-		"standard error, or as recovery_key with --json. You need it to remove a member who has created a\n" +
+		"standard error, or as recovery_key with --json. You need it to remove a member who owns a\n" +
 		"document. Anyone with a copy can read all documents, future ones too, and take the workspace over."
 	cmd.Flags().StringVar(&card, "recovery", "", "use the recovery key with this `CARD` instead of a new one")
+	cmd.Flags().BoolVar(&ownNew, "own-new", false, "own the documents that members create, which release 0.5.0 then cannot read")
 	return cmd
 }
 

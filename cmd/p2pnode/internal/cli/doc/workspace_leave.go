@@ -23,13 +23,13 @@ func workspaceLeaveCommand(a *app) *cobra.Command {
 				a.Warn("a reader cannot ask to be removed, so this device is still a member; tell a manager")
 			}
 			if len(left.Owned) > 0 {
-				a.Note("after your removal, an owner must take over the documents that you have created: p2pnode workspace settle WORKSPACE --key-file FILE")
+				a.Note("after your removal, an owner must take over the documents that you own: p2pnode workspace settle WORKSPACE --key-file FILE")
 			}
 			return a.Result(left, func() error { return a.printDocs("owned", left.Owned) })
 		})
 	cmd.Long = "Wait until another member or a keeper has all your edits and your request to be removed, and then\n" +
 		"delete the workspace from this node. A manager's daemon removes you; for a manager it takes an owner's.\n" +
-		"Print \"owned ID NAME\" for each document that you have created, which then needs the recovery key.\n\n" +
+		"Print \"owned ID NAME\" for each document that you own, which then needs the recovery key.\n\n" +
 		"The command fails if only this node is known to have an attachment, or edits in the trash."
 	cmd.Flags().BoolVar(&o.Force, "force", false, "give up attachments, and edits in the trash, that only this node has")
 	cmd.Flags().Var(&timeout, "timeout", "give up after this long, such as 30s")

@@ -25,8 +25,8 @@ func workspaceMemberCommands(a *app) []*cobra.Command {
 				"documents, first those that you use. With -, the ticket is read from standard input."),
 		forIndex(docWritersCommand(a), "members WORKSPACE", "List the members of a workspace", ""),
 		forIndex(docRoleCommand(a), "role WORKSPACE MEMBER ROLE", "Change a person's role in all documents: read, write, manage or owner",
-			"Change the role of a person, as \"p2pnode doc role\" does. A person who becomes a reader owns the\n"+
-				"documents that they have created until \"p2pnode workspace settle\" has had the recovery key."),
+			"Change the role of a person, as \"p2pnode doc role\" does. A person who becomes a reader keeps the\n"+
+				"documents that they own until \"p2pnode workspace settle\" has had the recovery key."),
 		forIndex(docRecoverCommand(a), "recover [WORKSPACE] --key-file FILE", "Replace the lost or stolen owner of a workspace",
 			"Make this device an owner of a workspace and of all its documents, as \"p2pnode doc recover\" does for\n"+
 				"one. \"p2pnode workspace status\" then lists the documents that it could not fetch. Once a member is back,\n"+
@@ -67,8 +67,8 @@ func workspaceRevokeCommand(a *app) *cobra.Command {
 			}
 			return a.removedFrom(b, args[0], r)
 		})
-	cmd.Long = "Remove a person from all documents, as \"p2pnode doc revoke\" does for one. A person owns the documents\n" +
-		"that they have created, and only the recovery key takes those away, on an owner's device.\n\n" +
+	cmd.Long = "Remove a person from all documents, as \"p2pnode doc revoke\" does for one. Only the recovery key, on an\n" +
+		"owner's device, takes away the documents that the person owns: see \"p2pnode workspace ownership\".\n\n" +
 		"The command ends as \"p2pnode workspace status\" does. A pending document takes no edits on devices that\n" +
 		"know of the removal, so the person reads nothing new there either."
 	cmd.Flags().BoolVar(&device, "device", false, "remove only the named device, not the other devices of its person")
