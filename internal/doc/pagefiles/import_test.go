@@ -34,3 +34,10 @@ func TestImportLimitsItsFiles(t *testing.T) {
 	testbed.Long(t)
 	refusesAfter(t, filesMax, attachmentsFolder, 0)
 }
+
+func TestManifestNamesAFieldOfTheWrongType(t *testing.T) {
+	_, err := parseManifest([]byte(`{"format":"1"}`))
+	if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), `"format" takes no string`) {
+		t.Errorf("the error is %v", err)
+	}
+}

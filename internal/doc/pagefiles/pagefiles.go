@@ -128,7 +128,11 @@ func readJSON(f File, limit int64) ([]byte, error) {
 
 func parseManifest(data []byte) (Manifest, error) {
 	var m Manifest
-	if err := json.Unmarshal(data, &m); err != nil {
+	err := json.Unmarshal(data, &m)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return m, fmt.Errorf("%w: in %s, %q takes no %s; write it as an export does", ErrMalformed, manifestPath, wrong.Field, wrong.Value)
+	}
+	if err != nil {
 		return m, fmt.Errorf("%w: %s is not JSON in UTF-8: %w", ErrMalformed, manifestPath, err)
 	}
 	if m.Format != format {
