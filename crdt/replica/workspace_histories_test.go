@@ -264,7 +264,7 @@ func (s *story) noteHorizon(by int, d *replica.Doc) {
 	}
 }
 
-// hostGuests lets readers come and go, now and then many.
+// hostGuests lets readers come and go, now and then many, and some with a second device.
 func (s *story) hostGuests(who int) {
 	count := 1
 	if s.rand.IntN(20) == 0 {
@@ -276,6 +276,9 @@ func (s *story) hostGuests(who int) {
 		card := deviceOf(10+s.guests, 10+s.guests)
 		w := s.people[who].acme()
 		s.done(failure(w.Index().InviteCard(s.ctx, card, commit.Read)))
+		if s.guests%4 == 2 {
+			s.done(failure(w.Index().AddDevice(s.ctx, deviceOf(130+s.guests, 10+s.guests))))
+		}
 		_, _, err := w.Remove(s.ctx, card.Device, replica.WorkspaceRemoveOptions{})
 		s.done(err)
 	}
