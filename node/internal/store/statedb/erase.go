@@ -49,7 +49,7 @@ func (db *DB) finishErasure() error {
 	if err != nil || len(prefixes) == 0 {
 		return db.noteDamage(err)
 	}
-	if err := db.rewrite(prefixes); err != nil {
+	if err := db.rewrite(prefixes, onRequest); err != nil {
 		return err
 	}
 	// The keys below erasePrefix name the erased documents, so they are erased in turn.
@@ -57,7 +57,7 @@ func (db *DB) finishErasure() error {
 	if err := db.write(func(b *pebble.Batch) error { return b.DeleteRange(own, failstop.PrefixEnd(own), nil) }); err != nil {
 		return err
 	}
-	if err := db.rewrite([][]byte{own}); err != nil {
+	if err := db.rewrite([][]byte{own}, onRequest); err != nil {
 		return err
 	}
 	return removeOldManifests(db.o.Dir)
@@ -66,8 +66,8 @@ func (db *DB) finishErasure() error {
 // rewrite removes the deleted entries with one of the prefixes from the tables. It does so in an instance of its own,
 // since Pebble runs its automatic compactions first, and they may need more room than the disk has. Replacing the instance
 // also removes the old logs, which Pebble would keep for reuse.
-func (db *DB) rewrite(prefixes [][]byte) error {
-	db.compactions = onRequest
+func (db *DB) rewrite(prefixes [][]byte, mode compactionMode) error {
+	db.compactions = mode
 	_, err := db.reopen()
 	if err == nil {
 		err = db.instance.compact(prefixes)

@@ -68,7 +68,10 @@ func (db *DB) openWritable(want uint64) (*instance, uint64, error) {
 	db.removeForeign(files)
 
 	o := pebbleOptions(files, func(err error) { files.Stop(db.noteDamage(err)) })
-	o.DisableAutomaticCompactions = mode == onRequest
+	o.DisableAutomaticCompactions = mode != automatic
+	if mode == tidying {
+		compressTables(o)
+	}
 	in, err := openInstance(db.o.Dir, o)
 	if err != nil && files.Err() != nil {
 		return nil, 0, writeError(db.o.Dir, files.Err())

@@ -2,7 +2,6 @@ package statedb
 
 import (
 	"errors"
-	"math"
 	"os"
 	"path/filepath"
 
@@ -32,6 +31,7 @@ type compactionMode int
 const (
 	automatic compactionMode = iota // Pebble, which leaves the reserve alone
 	onRequest                       // Erase or Reclaim, which free space in the end
+	tidying                         // Tidy, which also compresses the tables
 )
 
 // roomToCompact is asked before each table of a compaction.
@@ -51,12 +51,12 @@ func (db *DB) roomToCompact(mode compactionMode) error {
 
 // Reclaim gives back the space of the deleted entries with one of the prefixes. Pebble would keep it until further
 // writes happen to cause a compaction there. The cost follows the entries that remain, and other writers wait meanwhile.
-func (db *DB) Reclaim(prefixes []string) error { return db.reclaim(prefixes, math.MaxUint64) }
+func (db *DB) Reclaim(prefixes []string) error { return db.reclaim(prefixes, onRequest) }
 
 // Tidy is Reclaim for all keys of a small datastore, in which deleted entries can outweigh the others.
-func (db *DB) Tidy() error { return db.reclaim([]string{"/"}, tidySizeMax) }
+func (db *DB) Tidy() error { return db.reclaim([]string{"/"}, tidying) }
 
-func (db *DB) reclaim(prefixes []string, sizeMax uint64) error {
+func (db *DB) reclaim(prefixes []string, mode compactionMode) error {
 	return db.withTurn(func() error {
 		if err := db.prepareWrite(); err != nil {
 			return err
@@ -73,10 +73,11 @@ func (db *DB) reclaim(prefixes []string, sizeMax uint64) error {
 			size += inTables
 			raw = append(raw, []byte(p))
 		}
-		if size < reclaimSizeMin || size > sizeMax {
+		isTooLarge := mode == tidying && size > tidySizeMax
+		if size < reclaimSizeMin || isTooLarge {
 			return nil
 		}
-		return db.rewrite(raw)
+		return db.rewrite(raw, mode)
 	})
 }
 
