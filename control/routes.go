@@ -220,6 +220,9 @@ func (s *server) memberRoutes() []route {
 		{"GET", "workspace/trash", s.events(s.onWorkspace(workspaceTrash))},
 		{"POST", "workspace/restore", s.events(s.onWorkspace(workspaceRestore))},
 		{"POST", "workspace/purge", s.events(s.onWorkspace(workspacePurge))},
+		// api_workspace_twins.go
+		{"GET", "workspace/twins", s.events(s.onWorkspace(workspaceTwins))},
+		{"POST", "workspace/merge", s.events(s.onWorkspace(workspaceMerge))},
 		// api_workspace_about.go
 		{"GET", "workspace/title", s.events(s.onWorkspace(workspaceTitle))},
 		{"POST", "workspace/title", s.events(s.onWorkspace(workspaceSetTitle))},
@@ -227,6 +230,9 @@ func (s *server) memberRoutes() []route {
 		{"GET", "workspace/creator", s.events(s.onWorkspace(workspaceCreator))},
 		{"GET", "workspace/delivery", s.events(s.onWorkspace(workspaceDelivery))},
 		{"POST", "workspace/wait", s.events(s.onWorkspace(workspaceWaitDelivered))},
+		// api_workspace_ownership.go
+		{"POST", "workspace/own-new", s.events(s.onWorkspace(workspaceOwnNew))},
+		{"GET", "workspace/ownership", s.events(s.onWorkspace(workspaceOwnership))},
 		// api_workspace_leave.go
 		{"POST", "workspace/leave", s.events(s.onWorkspace(workspaceLeave))},
 		{"POST", "workspace/take-over", s.events(s.onWorkspace(workspaceTakeOver))},

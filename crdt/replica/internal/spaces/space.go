@@ -4,7 +4,7 @@
 // Read space.go first, and then doc.go, which ties a document's edits and sync to its workspace. workspace.go has the list,
 // fetch.go gets the listed documents, settle.go amends them, and run.go does both in the background. catchup.go and
 // work.go secure the work of a member who leaves. trash.go deletes and restores documents, and expiry.go drops them.
-// leave.go has both sides of a member's own departure.
+// leave.go has both sides of a member's own departure, and twins.go merges documents of one name.
 //
 // Invariant: a change of members is in force for all documents before any peer hears of it.
 package spaces
@@ -80,13 +80,14 @@ type Set struct {
 // space is the state of a workspace in memory. A document enters it when it is first loaded, be the index here or not.
 // Its methods may be called under a document's lock.
 type space struct {
-	key      workspace.Key
-	handle   atomic.Pointer[Workspace]      // nil while the index is not here
-	team     atomic.Pointer[workspace.Team] // as the index on disk has it; set before handle, and never cleared
-	searched atomic.Bool                    // see Workspace.loadUnlisted
-	naming   lock.Mutex                     // held while a document is entered in the index, deleted, restored or dropped
-	past     workspace.PastNames            // guarded by naming
-	fetching lock.Mutex                     // held while Run fetches documents, and while they are forgotten
+	key           workspace.Key
+	handle        atomic.Pointer[Workspace]      // nil while the index is not here
+	team          atomic.Pointer[workspace.Team] // as the index on disk has it; set before handle, and never cleared
+	searched      atomic.Bool                    // see Workspace.loadUnlisted
+	countsNothing atomic.Bool                    // the store is known to have no count of a deletion
+	naming        lock.Mutex                     // held while a document is entered in the index, deleted, restored or dropped
+	past          workspace.PastNames            // guarded by naming
+	fetching      lock.Mutex                     // held while Run fetches documents, and while they are forgotten
 
 	toFetch, toList, toTend backlog // of the passes of Run
 	toRecount               backlog // the documents whose entries in the trash were touched
