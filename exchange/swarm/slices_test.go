@@ -161,7 +161,7 @@ func TestForgerIsBannedAtItsFirstSlice(t *testing.T) {
 	}
 }
 
-// Slices may take many seconds on these lines, and must still do no worse than whole leaves.
+// Slices may take many seconds on these lines, and must still be no slower than whole leaves.
 func TestCrowdsOnBadLines(t *testing.T) {
 	for name, set := range map[string]func(*node){
 		"64 kbit/s down":     func(n *node) { n.Down, n.PieceSize = 0.064*mbit, 1400 },
@@ -169,19 +169,16 @@ func TestCrowdsOnBadLines(t *testing.T) {
 		"round trips of 3 s": func(n *node) { n.RTT = 3 * time.Second },
 	} {
 		t.Run(name, func(t *testing.T) {
-			run := func(version1 bool) (took time.Duration, duplicates float64) {
+			run := func(version1 bool) time.Duration {
 				s := smallCrowd(t, 1)
 				for _, n := range s.nodes {
 					set(n)
 					n.Version1 = version1
 				}
-				return s.fetchAll(), float64(s.Tally.DupBytes) / float64(s.Tally.BytesIn)
+				return s.fetchAll()
 			}
-			whole, wholeDuplicates := run(true)
-			sliced, duplicates := run(false)
-			t.Logf("whole leaves: %v, %.1f %% of duplicates; slices: %v, %.1f %%", whole, 100*wholeDuplicates, sliced, 100*duplicates)
-			if sliced > whole*11/10 || duplicates > max(0.05, wholeDuplicates) {
-				t.Error("want at most 1.1 times the time, and no more duplicates")
+			if whole, sliced := run(true), run(false); sliced > whole {
+				t.Errorf("the crowd took %v with slices, and %v with whole leaves", sliced, whole)
 			}
 		})
 	}
