@@ -28,7 +28,8 @@ import (
 //   - A random share of the others hears of it too. A member whose mesh is all Sybils shows no need before it has heard
 //     of a message that they withhold.
 //
-// Each holds for any number of members, so Sybils cannot crowd an honest one out.
+// Each holds for any number of members, so Sybils cannot crowd an honest one out. A member that has announced the
+// message itself is left out, since it has it. A false claim harms only the member that makes it.
 
 const (
 	// announceRound is the time between two looks for announcements that are due.
@@ -55,6 +56,8 @@ const (
 	recentMax = 5000
 	// idSizeMax limits their IDs in bytes, since an author chooses the length of its sequence numbers.
 	idSizeMax = 128
+	// holdersMax limits the known holders of one message. Further ones may hear of it needlessly.
+	holdersMax = 32
 )
 
 // spread says how far a message seems to have got.
@@ -72,6 +75,11 @@ type recent struct {
 	arrived     time.Time
 	due         time.Time // for its announcement
 	spread      spread
+	holders     []peer.ID // the members that have announced it; only appended to, since copies share it
+}
+
+func (m recent) isHeldBy(p peer.ID) bool {
+	return p == m.author || p == m.via || slices.Contains(m.holders, p)
 }
 
 // announcer holds the recent messages, and announces each when it is due.
@@ -134,6 +142,19 @@ func (a *announcer) addCopy(m *pb.Message, via peer.ID) {
 	for _, sender := range []peer.ID{first.via, via} {
 		if sender != first.author && a.hasDialled(sender) {
 			first.spread = common
+		}
+	}
+}
+
+// addHolder notes which recent messages a member has announced. They stay rare, since a Sybil can announce anything.
+func (a *announcer) addHolder(from peer.ID, announcement *pb.ControlIHave) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	messages := a.recent[announcement.GetTopicID()]
+	for _, id := range announcement.GetMessageIDs() {
+		m := messages[id]
+		if m != nil && len(m.holders) < holdersMax && !m.isHeldBy(from) {
+			m.holders = append(m.holders, from)
 		}
 	}
 }

@@ -154,6 +154,39 @@ func TestAnnouncementsFollowTheNeed(t *testing.T) {
 	}
 }
 
+// However many members claim a message, and however often, the others still hear of it.
+func TestAnnouncementSparesOnlyItsSender(t *testing.T) {
+	pairOf(t, func(t *testing.T, g, _ *Gossip) {
+		m := &pb.Message{Topic: new("news"), Seqno: []byte("1")}
+		id := pubsub.DefaultMsgIdFn(m)
+		g.announcer.add(m, "", rare)
+		announce := func(from peer.ID, topic string, ids ...string) {
+			must.Get(g.Filter(from, true, "news"))
+			sent := make(rpcs)
+			sent.addIHave(g.host.ID(), topic, ids)
+			must.Do(g.inspect(from, sent[g.host.ID()]))
+		}
+
+		announce("other message", "news", "2")
+		announce("other topic", "sport", id)
+		for i := range holdersMax {
+			announce(peer.ID(fmt.Sprint("holder ", i)), "news", id, id)
+		}
+		announce("beyond the limit", "news", id)
+		time.Sleep(announceRound)
+
+		due := g.announcer.takeDue(time.Now())["news"]
+		announcements := make(rpcs)
+		for _, member := range g.tracer.audience("news") { // none is drawn
+			announcements.addIHave(member.id, "news", g.announcer.choose(member, due))
+		}
+		want := []peer.ID{"beyond the limit", "other message", "other topic"}
+		if got := sorted(announcements); !slices.Equal(got, want) {
+			t.Errorf("%#v hear of the message, want %#v", got, want)
+		}
+	})
+}
+
 // A member with a mute mesh must not depend on luck again after each silence of its topic.
 func TestNeedOutlastsASilence(t *testing.T) {
 	pairOf(t, func(t *testing.T, g, _ *Gossip) {

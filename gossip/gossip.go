@@ -335,6 +335,9 @@ func (g *Gossip) inspect(from peer.ID, rpc *pubsub.RPC) error {
 	if len(rpc.GetControl().GetIwant()) > 0 {
 		g.tracer.noteRequest(from)
 	}
+	for _, announcement := range rpc.GetControl().GetIhave() {
+		g.announcer.addHolder(from, announcement)
+	}
 	return g.dropRestartEffects(from, rpc)
 }
 

@@ -88,7 +88,7 @@ func (y *tracer) audience(topic string) (members []listener) {
 // needs reports whether a member should hear of a message.
 func (l listener) needs(m recent) bool {
 	switch {
-	case l.id == m.author, l.id == m.via:
+	case m.isHeldBy(l.id):
 		return false
 	case !l.grafted.IsZero(): // the mesh has brought it only the later messages
 		return !m.arrived.After(l.grafted)
