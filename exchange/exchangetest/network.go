@@ -72,6 +72,7 @@ type Tally struct {
 	SwapSteps, SwarmSteps int64
 	Meetings              int64 // peers that came or went
 	Delivered, Failed     int64 // blocks
+	Slices                int64 // that brought only new bytes
 	Duplicates            int64 // blocks that arrived and were stored already
 	BytesIn, DupBytes     int64
 	Waited                time.Duration // by each node, while any of its fetches had open wants

@@ -140,7 +140,11 @@ func (n *Node) serveSlice(a swarm.ServeSlice) {
 	n.life.conns[to].reply(s.Channel, size, &swarm.Served{Peer: a.Peer, Seq: a.Seq, Size: size}, func() {
 		before := to.Swarm.Stats().DupBytes
 		to.Step(swarm.Slice{Peer: n.ID, Slice: s})
+		repeated := to.Swarm.Stats().DupBytes - before
 		w.Tally.BytesIn += int64(size)
-		w.Tally.DupBytes += to.Swarm.Stats().DupBytes - before
+		w.Tally.DupBytes += repeated
+		if repeated == 0 {
+			w.Tally.Slices++
+		}
 	})
 }

@@ -109,6 +109,9 @@ func (a *ask) clearSuccessor() {
 // takeBack ends an ask without its leaf, which goes to the successor or becomes free.
 func (m *Machine) takeBack(l *link, a *ask) {
 	d, successor := l.d, a.successor
+	if a.pulls && !l.isParked(a) {
+		l.r.record.wasted += m.now.Sub(a.Since)
+	}
 	m.answered(l, a)
 	if d.fetch == nil || !d.fetch.need.has(a.leaf) || d.askedOf(a.leaf) > 0 {
 		return

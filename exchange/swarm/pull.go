@@ -58,7 +58,9 @@ func (d *dag) isWorthSlicing() bool {
 }
 
 // isPulled reports whether the peer is, as a rule, asked for slices.
-func (l *link) isPulled() bool { return l.r.resumes && l.d.fetch.slicing }
+func (l *link) isPulled() bool {
+	return l.r.resumes && (l.d.fetch.slicing || len(l.d.fetch.tails) > 0)
+}
 
 // mayPull reports whether the peer can be asked for slices of a leaf. One that may not have the leaf must not learn how
 // much of it is here.
@@ -115,7 +117,7 @@ func (s sliceDelay) at(now time.Time) time.Duration { return max(0, s.mean-now.S
 // pullDelay estimates how long each slice of one more pull would wait at the peer.
 func (m *Machine) pullDelay(l *link) time.Duration {
 	r := l.r
-	delay := r.sliceDelay.at(m.now)
+	delay := max(r.sliceDelay.at(m.now), r.record.wasted-barTime) // a busy peer wastes some time too
 	for _, a := range l.asks {
 		if !l.isParked(a) {
 			delay = max(delay, m.now.Sub(a.Since)-r.rtt())

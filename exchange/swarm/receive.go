@@ -49,6 +49,7 @@ func (m *Machine) leaf(r *remote, e Leaf) {
 	}
 	d.fetch.leafSize = source.NextSize(d.fetch.leafSize, e.Block.Size())
 	r.crawl = crawl{}
+	r.record.wasted = 0
 	m.deliverLeaf(l, e)
 	m.markFetched(d, e.Number)
 	m.settleDispute(d.fetch, e.Number, e.Block)
@@ -181,7 +182,7 @@ func (m *Machine) liftBars(r *remote) {
 		if len(l.barred) > 0 && !l.barsLifted {
 			l.barsLifted = true
 			clear(l.barred)
-			r.sliceDelay = sliceDelay{}
+			r.sliceDelay, r.record.wasted = sliceDelay{}, 0
 			m.touch(l.d)
 		}
 	}

@@ -68,6 +68,9 @@ type record struct {
 	// silence is how long a bitswap peer had sent nothing when a leaf was taken back from it.
 	// Any progress clears it.
 	silence time.Duration
+	// wasted is how long its pulls have waited in vain since its last new bytes. Unlike its delay this does not fade, or
+	// silent peers could hand a leaf back and forth for ever, since each new request restarts their deadline.
+	wasted time.Duration
 }
 
 // policy returns the timeouts for a peer. A busy swarm peer sends a keepalive every second;

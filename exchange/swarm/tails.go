@@ -187,6 +187,7 @@ func (m *Machine) measureSlice(l *link, s tail.Slice) {
 	r.src.Delivered(m.now, len(s.Data))
 	r.up.Earn(m.now)
 	r.crawl = crawl{}
+	r.record.wasted = 0
 	f.leafSize = source.NextSize(f.leafSize, s.Size)
 
 	if a := l.askFor(s.Number); a != nil {

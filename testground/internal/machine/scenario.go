@@ -131,6 +131,8 @@ const (
 	stepsPerBlockMax   = 40
 	stepsPerMeetingMax = 12
 	stepsPerSecondMax  = 64
+	// A slice is requested, written, taken, acknowledged, and announced to some neighbours. Each frame costs two steps.
+	stepsPerSliceMax = 16
 )
 
 // finish lets the network fall silent, and checks that the machines did no more than was needed.
@@ -141,6 +143,7 @@ func (r *Run) finish() error {
 	t, at := r.Net.Tally, r.Net.Elapsed()
 	blocks := t.Delivered + t.Failed + t.Duplicates
 	most := stepsPerBlockMax*blocks + stepsPerMeetingMax*t.Meetings + int64(stepsPerSecondMax*t.Waited.Seconds())
+	most += stepsPerSliceMax * t.Slices
 	r.Measure.Add("steps_per_block", at, -1, float64(t.SwapSteps+t.SwarmSteps)/float64(max(blocks, 1)))
 	r.Measure.Add("duplicate_share", at, -1, float64(t.DupBytes)/float64(max(t.BytesIn, 1)))
 	if steps := max(t.SwapSteps, t.SwarmSteps); steps > most {
