@@ -37,7 +37,10 @@ type Merged struct {
 // It does nothing if no twin is due, so call it whenever the app opens a page. Otherwise it needs the role Write.
 func (w *Workspace) Merge(ctx context.Context, nameOrID string) (Merged, error) {
 	outcome, err := w.space.Merge(ctx, nameOrID)
-	merged := Merged{Page: workspaceDocOf(outcome.Page)}
+	var merged Merged
+	if err == nil {
+		merged.Page = workspaceDocOf(outcome.Page)
+	}
 	for _, c := range outcome.Conflicts {
 		merged.Conflicts = append(merged.Conflicts, Conflict{c.Twin.String(), c.Path})
 	}

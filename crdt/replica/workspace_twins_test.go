@@ -107,6 +107,7 @@ func TestTwinsOfDifferentVersionsLoseNothing(t *testing.T) {
 		o.bob.merges("yb/a [y b a] 3, 0 conflicts")
 		o.bob.carry(ids[0], o.ann)
 		refuses(t, "a twin that lacks the merged version", failure(o.ann.acme().Merge(o.ctx, "today")), crdt.ErrMissing)
+		refuses(t, "an unknown name while offline", failure(o.ann.acme().Merge(o.ctx, "tomorrow")), replica.ErrOffline)
 
 		online(o.ann, o.bob)
 		must.Get(o.ann.acme().Merge(o.ctx, "today"))

@@ -113,6 +113,9 @@ type Conflict struct {
 func (w *Workspace) Merge(ctx context.Context, nameOrID string) (page Entry, conflicts []Conflict, err error) {
 	err = w.Call(ctx, fmt.Sprintf("merge %q in", nameOrID), func(ctx context.Context, l *workspace.Listing) error {
 		id, err := w.resolve(l, nameOrID)
+		if err != nil { // as in Open
+			id, err = w.resolveAfterSync(ctx, nameOrID)
+		}
 		if err != nil {
 			return err
 		}
