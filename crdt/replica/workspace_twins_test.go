@@ -79,6 +79,24 @@ func TestTwinsAreMergedByAllAtOnce(t *testing.T) {
 	})
 }
 
+func TestTwinsLeaveARepeatedMergeToItsCorrection(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		offline(o.ann, o.bob, o.cem)
+		for _, p := range []*person{o.ann, o.bob} {
+			p.merges("b/a [b a] 2, 0 conflicts")
+			p.carry(ids[0], o.cem)
+		}
+		must.Get(o.cem.acme().Merge(o.ctx, "today"))
+
+		online(o.ann, o.bob, o.cem)
+		if count := view(t, o.cem.open(ids[0]))["count"]; count != int64(2) {
+			t.Errorf("the page counts %v, want 2", count)
+		}
+		o.cem.hasTwins(0)
+	})
+}
+
 func TestTwinsTakeLateEdits(t *testing.T) {
 	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
 		ids := o.twins(o.ann, o.bob)

@@ -1,8 +1,8 @@
 // Package absorb merges the content of one document, the twin, into another, the page. They share no commit, so it
 // compares contents and writes ordinary edits. docs/protocols/workspaces.md has the rules.
 //
-// Read absorb.go first. content.go reads the twin, receipt.go finds the part that the page has, and sequence.go merges
-// texts and lists.
+// Read absorb.go first. content.go reads the twin, receipt.go finds the part that the page has, tally.go does so for
+// counters, and sequence.go merges texts and lists.
 //
 // Invariant: a merge removes from the page only zero values, and content that the twin has had and removed.
 package absorb
@@ -89,10 +89,10 @@ func (m *merging) noteConflict(p *edit.Path) {
 	}
 }
 
-// counter goes by the tally instead of the receipt, and so takes back what concurrent merges have added twice.
+// counter goes by the tally instead of the receipt, and so takes back what merges of different versions have added twice.
 func (m *merging) counter(p *edit.Path, total state.Sum) {
 	tally := m.tallyOf(p)
-	for _, amount := range total.Minus(m.own(tally).total).Parts() {
+	for _, amount := range total.Minus(m.corrected(tally)).Parts() {
 		if amount > 0 || (amount < 0 && p.Name.Kind == commit.Counter) {
 			m.tx.Add(p, commit.Op{Code: commit.OpAdd, Delta: amount})
 			m.tx.Add(tally, commit.Op{Code: commit.OpAdd, Delta: amount})
