@@ -160,8 +160,8 @@ func (w *Workspace) Rename(ctx context.Context, nameOrID, name string) error {
 
 // Open returns a document by its name or ID, and fetches it if need be. Of several with one name, all members get the
 // same. The error is [ErrUnknown] if the workspace has no such document, and [ErrUnreachable] if no member or keeper
-// has begun to send it within five seconds. Without a sync of the list, ErrUnknown comes with [ErrOffline] or
-// ErrUnreachable. A document in the trash opens only by its ID.
+// has begun to send it within five seconds, or if the senders are lost. Without a sync of the list, ErrUnknown comes with
+// [ErrOffline] or ErrUnreachable. A document in the trash opens only by its ID.
 func (w *Workspace) Open(ctx context.Context, nameOrID string) (d *Doc, err error) {
 	return w.Index().replica.exportDoc(w.inner.Open(ctx, nameOrID))
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -205,6 +206,20 @@ func TestPageThatIsArrivingSaysSo(t *testing.T) {
 			t.Errorf("the first read has %d keys, want %d", got, entries+1)
 		}
 		bob.hasPending("")
+	})
+}
+
+func TestPageWhoseSupplierIsLostIsUnreachable(t *testing.T) {
+	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
+		offline(o.bob, o.cem)
+		o.ann.add("journal")
+		o.ann.work(200_000, "acme/journal")
+		o.ann.carry("acme", o.bob)
+		o.ann.nic.SetLine(fabric.Line{Up: 80_000})
+		o.bob.SetOnline(true)
+
+		defer time.AfterFunc(10*time.Second, o.ann.nic.Crash).Stop()
+		refuses(t, "a fetch that breaks off", failure(o.bob.acme().Open(o.ctx, "journal")), replica.ErrUnreachable)
 	})
 }
 

@@ -66,7 +66,7 @@ func (d *Doc) WithReconnect(ctx context.Context, issuer peer.AddrInfo, request f
 		moved, err := request()
 		// After the machine has slept, a stream times out before its connection is known to be dead.
 		silent := isTimeout(err)
-		lost := silent || !redial.Connected(h, issuer.ID) || slices.ContainsFunc(before, network.Conn.IsClosed) || errors.Is(err, network.ErrReset)
+		lost := d.HasLost(issuer.ID, before, err)
 		begun = begun || netpath.HeardSince(h, issuer.ID, began)
 		if err == nil || patience.Limit <= 0 || !lost || !begun || IsRefusal(err) || ctx.Err() != nil {
 			return err
@@ -83,6 +83,13 @@ func (d *Doc) WithReconnect(ctx context.Context, issuer peer.AddrInfo, request f
 			return err
 		}
 	}
+}
+
+// HasLost reports whether the loss of a peer explains a request's error. before holds the connections that existed when
+// the request began.
+func (d *Doc) HasLost(p peer.ID, before []network.Conn, err error) bool {
+	isCut := !redial.Connected(d.station.Host, p) || slices.ContainsFunc(before, network.Conn.IsClosed)
+	return isCut || isTimeout(err) || errors.Is(err, network.ErrReset)
 }
 
 func isTimeout(err error) bool {

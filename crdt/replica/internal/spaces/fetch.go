@@ -119,7 +119,11 @@ func (w *Workspace) fetch(ctx context.Context, id commit.ID) error {
 // fetchFrom gets a listed document from one member. For signer, see carrier.Doc.Request.
 func (w *Workspace) fetchFrom(ctx context.Context, p peer.ID, id commit.ID, signer ed25519.PrivateKey) error {
 	return w.index.spaces.docs.Obtain(ctx, id, func(d *Doc, isNew bool) error {
+		before := w.index.station.Host.Network().ConnsToPeer(p)
 		err := d.carrier.Fetch(ctx, signer, peer.AddrInfo{ID: p})
+		if err != nil && ctx.Err() == nil && d.carrier.HasLost(p, before, err) {
+			err = fmt.Errorf("%w: %w", stream.ErrUnreachable, err)
+		}
 		if isNew { // also after a failure: a part may have arrived
 			return cmp.Or(w.checkFetched(context.WithoutCancel(ctx), d, p), err)
 		}
