@@ -97,6 +97,28 @@ func TestTwinsLeaveARepeatedMergeToItsCorrection(t *testing.T) {
 	})
 }
 
+func TestTwinsAreCorrectedAfterAHold(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		page := o.twins(o.ann, o.bob)[0]
+		offline(o.ann, o.bob, o.cem)
+		must.Get(o.ann.acme().Index().InviteCard(o.ctx, deviceOf(9, 9), commit.Read))
+		must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{}))
+		for _, p := range []*person{o.bob, o.cem} {
+			p.merges("b/a [b a] 2, 0 conflicts")
+			o.ann.carry(page, p) // ahead of the index, so it is held
+		}
+		o.bob.carry(page, o.cem)
+		o.cem.carry(page, o.bob)
+
+		o.ann.carry("acme", o.bob)
+		o.ann.carry("acme", o.cem)
+		time.Sleep(time.Minute)
+		o.bob.carry(page, o.ann)
+		o.cem.carry(page, o.ann)
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+	})
+}
+
 func TestTwinsTakeLateEdits(t *testing.T) {
 	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
 		ids := o.twins(o.ann, o.bob)

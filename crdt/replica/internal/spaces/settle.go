@@ -217,7 +217,12 @@ func (w *Workspace) inspect(ctx context.Context, d *Doc, by workspace.Actor) (ne
 		if need == "" && !amends {
 			d.settled.Store(team)
 		}
-		d.supplier.SupplySoon(s) // the team's change may have ended a hold
+
+		// The team's change may have ended a hold.
+		d.supplier.SupplySoon(s)
+		if d.hold(s) == nil {
+			d.stored.CorrectSoon(s)
+		}
 		return nil
 	})
 	return need, amends, err

@@ -107,7 +107,8 @@ type State struct {
 	recorded *Step  // the version of the last step for followers; nil without followers
 	steps    []Step // recorded, and not yet part of a change
 
-	amendments int // at the last call of NoteLog
+	amendments     int  // at the last call of NoteLog
+	owesCorrection bool // the last change could not make one
 
 	// Reserved lists the keys of the root that only [Doc.Edit] may change. A Listener sets it.
 	Reserved []string

@@ -282,7 +282,11 @@ func (c *Change) correct() error {
 	core := c.State.Core
 	author := commit.AuthorOf(c.Key)
 	applied := c.Report.Applied
-	if len(c.Own)+len(applied) == 0 || !core.CrossesUndo(applied) || core.Role(author) < commit.Write {
+	if len(c.Own)+len(applied) == 0 && !c.State.owesCorrection {
+		return nil
+	}
+	c.State.owesCorrection = false
+	if !core.CrossesUndo(applied) || core.Role(author) < commit.Write {
 		return nil
 	}
 
@@ -296,8 +300,21 @@ func (c *Change) correct() error {
 			break
 		}
 	}
+	c.State.owesCorrection = c.uncorrected != nil
 	c.State.recordOwn("", author)
 	return nil
+}
+
+// CorrectSoon tries again, in the background, the corrections that the last change could not make. mu is held.
+func (d *Doc) CorrectSoon(s *State) {
+	if !s.owesCorrection {
+		return
+	}
+	d.set.Spawn(func() {
+		if err := d.Write(context.Background(), Flush); err != nil {
+			d.set.Log.Debug("write postponed corrections", "doc", d.id, "err", err)
+		}
+	})
 }
 
 // correctionRoundsMax has room for the repairs of one text that wait for each other: a withdrawal, a carried edit, and the
