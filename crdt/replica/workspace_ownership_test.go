@@ -105,6 +105,20 @@ func TestOwnershipDemotesAManager(t *testing.T) {
 	})
 }
 
+func TestOwnershipReportsAPageThatOnlyAReaderHas(t *testing.T) {
+	inOwningOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
+		offline(o.ann)
+		o.bob.add("notes")
+		settle()
+		offline(o.bob)
+		o.ann.dismiss(o.bob, nil)
+		o.ann.SetOnline(true)
+		settle()
+		o.ann.hasPending("")
+		o.cem.hasPending(":copy ")
+	})
+}
+
 // In Matrix, a room's last admin can leave it without one (matrix-org/matrix-spec#165), and an admin who is invited again
 // has the old power (element-hq/element-web#26242).
 func TestOwnershipOutlastsACreatorWhoLeaves(t *testing.T) {

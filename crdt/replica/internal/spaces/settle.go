@@ -55,7 +55,7 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 			if err != nil || d.IsArriving() {
 				need = NeedFetch
 			}
-			if isReader && !l.Has(d.id) && d.isStranded(ctx, need) {
+			if isReader && !l.Has(d.id) && w.isStranded(ctx, d, need) {
 				need = NeedCopy
 			}
 			if need == NeedFetch && !w.isInUse(l, d.id) { // the others may have dropped it
@@ -82,13 +82,14 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 }
 
 // isStranded reports whether an unlisted document on a reader's device waits for a role that will never hear of it.
-func (d *Doc) isStranded(ctx context.Context, need Need) bool {
+// A creator who may still write would list it.
+func (w *Workspace) isStranded(ctx context.Context, d *Doc, need Need) bool {
 	if need != NeedManager && need != NeedOwner {
 		return need == NeedKey
 	}
 	creatorOf := func(s *stored.State) commit.Author { return roster.Authority(s.Core).Entry(0).Author }
-	creator, _ := stored.Query(ctx, d.stored, creatorOf) // after an error the document keeps its need
-	return creator == d.set.Author
+	creator, err := stored.Query(ctx, d.stored, creatorOf) // after an error the document keeps its need
+	return err == nil && w.Team().Role(creator) < commit.Write
 }
 
 // VoidRemovals returns the members that this device has removed or demoted in vain, as when another manager has promoted
