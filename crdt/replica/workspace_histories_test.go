@@ -389,7 +389,8 @@ func (s *story) members() (list []int) {
 	return list
 }
 
-// heal brings everybody online, and takes the manual's steps until nothing is pending. No device is lost, so none forces.
+// heal brings everybody online, and takes the manual's steps until nothing is pending. No device is lost, so only
+// edits that have expired in the trash call for force.
 func (s *story) heal() {
 	s.log("all are back")
 	for _, p := range s.people {
@@ -398,7 +399,7 @@ func (s *story) heal() {
 	}
 	for range 8 {
 		time.Sleep(15 * time.Second)
-		must.Get(s.people[0].acme().Settle(s.ctx, s.settleOptions()))
+		s.giveUpExpired(must.Get(s.people[0].acme().Settle(s.ctx, s.settleOptions())))
 		time.Sleep(5 * time.Second)
 
 		complete := true
