@@ -79,6 +79,46 @@ func TestTwinsAreMergedByAllAtOnce(t *testing.T) {
 	})
 }
 
+func TestTwinsLeaveARepeatedMergeToItsCorrection(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		offline(o.ann, o.bob, o.cem)
+		for _, p := range []*person{o.ann, o.bob} {
+			p.merges("b/a [b a] 2, 0 conflicts")
+			p.carry(ids[0], o.cem)
+		}
+		must.Get(o.cem.acme().Merge(o.ctx, "today"))
+
+		online(o.ann, o.bob, o.cem)
+		if count := view(t, o.cem.open(ids[0]))["count"]; count != int64(2) {
+			t.Errorf("the page counts %v, want 2", count)
+		}
+		o.cem.hasTwins(0)
+	})
+}
+
+func TestTwinsAreCorrectedAfterAHold(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		page := o.twins(o.ann, o.bob)[0]
+		offline(o.ann, o.bob, o.cem)
+		must.Get(o.ann.acme().Index().InviteCard(o.ctx, deviceOf(9, 9), commit.Read))
+		must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{}))
+		for _, p := range []*person{o.bob, o.cem} {
+			p.merges("b/a [b a] 2, 0 conflicts")
+			o.ann.carry(page, p) // ahead of the index, so it is held
+		}
+		o.bob.carry(page, o.cem)
+		o.cem.carry(page, o.bob)
+
+		o.ann.carry("acme", o.bob)
+		o.ann.carry("acme", o.cem)
+		time.Sleep(time.Minute)
+		o.bob.carry(page, o.ann)
+		o.cem.carry(page, o.ann)
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+	})
+}
+
 func TestTwinsTakeLateEdits(t *testing.T) {
 	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
 		ids := o.twins(o.ann, o.bob)
