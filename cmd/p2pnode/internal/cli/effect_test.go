@@ -44,10 +44,9 @@ func readingLines(folder, head, name string) map[string]string {
 		"key export": "site site.key", "name resolve": name,
 		"doc get": "notes", "doc at": "notes " + head, "doc log": "notes", "doc export": "notes notes.car", "doc writers": "notes",
 		"doc cat": "notes /file", "doc attachments": "notes", "doc watch": "notes", "doc changes": "notes",
-		"workspace ownership": "acme",
-		"doc keeper ls":       "notes", "workspace keeper ls": "acme", "workspace members": "acme", "workspace status": "acme", "workspace watch": "acme",
+		"doc keeper ls": "notes", "workspace keeper ls": "acme", "workspace members": "acme", "workspace status": "acme", "workspace watch": "acme",
 		"workspace trash": "acme", "workspace title": "acme", "workspace former": "acme", "workspace creator": "acme plan",
-		"workspace export": "acme files",
+		"workspace export": "acme files", "workspace ownership": "acme", "workspace twins": "acme",
 	}
 }
 
