@@ -50,7 +50,7 @@ func mistakes() []mistake {
 		{"versions-drop-the-exclusions", exclusionsStay, edit("node/internal/access/share/live.go",
 			"l.Previous = l.Head.Root\n", "l.Previous, l.Exclusions = l.Head.Root, \"\"\n")},
 		{"held-documents-take-edits", removalHolds, edit("crdt/replica/internal/workspace/review.go",
-			"case !v.LacksRemoval():", "case true:")},
+			"case !v.LacksRemoval() && !v.isUnstamped():", "case true:")},
 		{"tickets-open-nothing", operationsSucceed, edit("node/internal/access/holders/grants.go",
 			"h.grants[p][t.scope] = cmp.Or(h.grants[p][t.scope], new(holder))",
 			"h.grants[p][t.scope] = cmp.Or(h.grants[p][t.scope], new(holder)); defer delete(h.grants[p], t.scope)")},
