@@ -191,7 +191,7 @@ func (x *team) retitle(m *member) {
 
 func (x *team) ownNew(*member) {
 	x.members[0].run("workspace", "own-new", "acme")
-	x.retitle(x.members[0]) // whoever has the title has the notice
+	x.retitle(x.members[0]) // a member with the title has the notice
 	x.ownsNew = true
 }
 
