@@ -3,6 +3,7 @@ package control
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"net/url"
 	"time"
@@ -121,6 +122,9 @@ func (c *Client) ForgetWorkspace(ctx context.Context, workspace string) error {
 func (s *server) onWorkspace(f handlerOf[*replica.Workspace]) handler {
 	return checked(s.onReplica(func(ctx context.Context, r *request, docs *replica.Replica) (any, error) {
 		w, err := docs.Workspace(ctx, r.text("workspace"))
+		if errors.Is(err, replica.ErrUnknown) {
+			return nil, &Error{Code: CodeNotFound, Message: err.Error(), Hint: "to list the workspaces: p2pnode workspace ls", cause: err}
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -169,6 +169,14 @@ func (d *privateDoc) RemovedBy() (commit.Author, bool) {
 	return d.mesh.RemovedBy()
 }
 
+// CopyCommand exports a workspace, since a fork of its index would hold only the list.
+func (d *privateDoc) CopyCommand() string {
+	if d.place.Indexed() != nil {
+		return fmt.Sprintf("p2pnode workspace export %s FOLDER", d.id)
+	}
+	return fmt.Sprintf("p2pnode doc fork --private %s NEW", d.id)
+}
+
 // NoteWritten sends this device's commits to the members, and has the linked devices brought up to date.
 func (d *privateDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
 	d.place.NoteWritten(c)

@@ -3,6 +3,7 @@ package replica_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -161,6 +162,9 @@ func TestTakeOver(t *testing.T) {
 			o.expect("edit", tryEdit(o.bob.open("acme/plan")), nil)
 			o.expect("wait", o.cem.acme().WaitKept(o.ctx), nil)
 			refuses(t, "the founder's edit", tryEdit(must.Get(o.ann.Lookup(o.plan))), replica.ErrRemoved)
+			if _, err := o.ann.acme().Pending(o.ctx); err == nil || !strings.Contains(err.Error(), "workspace export") {
+				t.Errorf("the founder's status names no export: %v", err)
+			}
 			phone.isLinkedWith(1, 4)
 		})
 	}

@@ -34,6 +34,8 @@ type Limits interface {
 	Charge(from peer.ID, size uint64) error
 	// RemovedBy returns the device that has removed this one, if a member has proven that.
 	RemovedBy() (by commit.Author, ok bool)
+	// CopyCommand returns the command with which a removed device saves the readable content.
+	CopyCommand() string
 	// Explain adds the likely cause and a remedy to a crdt.ErrRole or crdt.ErrLocked.
 	Explain(ctx context.Context, err error) error
 }
@@ -63,7 +65,7 @@ func (d *Doc) CheckRemoved() error {
 
 // RemovedError adds ErrRemoved and a remedy to an error.
 func (d *Doc) RemovedError(err error) error {
-	return fmt.Errorf("%w: %w; ask a manager for a new invitation, or copy what is readable: p2pnode doc fork --private %s NEW", err, ErrRemoved, d.id)
+	return fmt.Errorf("%w: %w; ask a manager for a new invitation, or copy what is readable: %s", err, ErrRemoved, d.hooks.CopyCommand())
 }
 
 // ExplainRole adds the likely cause and a remedy to an error for lack of a role or a key.
