@@ -169,12 +169,12 @@ func (d *privateDoc) RemovedBy() (commit.Author, bool) {
 	return d.mesh.RemovedBy()
 }
 
-// CopyCommand exports a workspace, since a fork of its index would hold only the list.
+// CopyCommand names the export for the index of a workspace, whose fork would hold only the list.
 func (d *privateDoc) CopyCommand() string {
 	if d.place.Indexed() != nil {
 		return fmt.Sprintf("p2pnode workspace export %s FOLDER", d.id)
 	}
-	return fmt.Sprintf("p2pnode doc fork --private %s NEW", d.id)
+	return d.stored.ForkCommand(nil)
 }
 
 // NoteWritten sends this device's commits to the members, and has the linked devices brought up to date.

@@ -120,7 +120,7 @@ func (d *publicDoc) claim(ctx context.Context, author commit.Author, secret [32]
 // RemovedBy knows of no removal: a former member still syncs, and finds its role in the document.
 func (d *publicDoc) RemovedBy() (commit.Author, bool) { return commit.Author{}, false }
 
-func (d *publicDoc) CopyCommand() string { return fmt.Sprintf("p2pnode doc fork %s NEW", d.id) }
+func (d *publicDoc) CopyCommand() string { return d.stored.ForkCommand(nil) }
 
 // Explain names the state of a held ticket, or else the way to recover from a removal.
 func (d *publicDoc) Explain(ctx context.Context, err error) error {
