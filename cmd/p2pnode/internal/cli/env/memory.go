@@ -18,6 +18,10 @@ const (
 	// scan, so it need not double between two.
 	gcPercentDefault   = 100
 	gcPercentStreaming = 25
+	// A stream that reuses its buffers leaves less garbage than frugalRate, in bytes/s. Its collections are rare even
+	// with gcPercentFrugal.
+	frugalRate      = 32 << 20
+	gcPercentFrugal = 5
 	// streamingObjectMin is the mean size in bytes from which allocations are taken for blocks.
 	streamingObjectMin = 1 << 10
 	// releasedHeapMin is the live heap in bytes that an idle daemon stays below.
@@ -44,6 +48,9 @@ type heapStats struct {
 	bytes, objects  uint64 // allocated so far
 	live, scannable uint64 // bytes
 	peak            uint64 // the largest live heap since files began to stream
+
+	at     time.Time
+	frugal bool // see frugalRate
 }
 
 // pace sets GOGC, now and after every collection. When collections of a large heap pause, the work has probably ended,
@@ -51,7 +58,10 @@ type heapStats struct {
 func pace(before heapStats, release *time.Timer) {
 	s := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs:objects"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
 	metrics.Read(s)
-	now := heapStats{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64(), s[3].Value.Uint64(), 0}
+	now := heapStats{at: time.Now()}
+	now.bytes, now.objects = s[0].Value.Uint64(), s[1].Value.Uint64()
+	now.live, now.scannable = s[2].Value.Uint64(), s[3].Value.Uint64()
+	now.frugal = isFrugal(before, now)
 	now.peak = streamingPeak(before, now)
 	debug.SetGCPercent(gcPercent(now))
 
@@ -72,9 +82,18 @@ func leavesGarbage(before, now heapStats) bool {
 	return busy || shrunk
 }
 
-// streamingPeak returns zero unless files stream.
+// isFrugal reports whether little garbage was made between two collections.
+func isFrugal(before, now heapStats) bool {
+	grown := float64(now.live) - float64(before.live)
+	garbage := float64(now.bytes-before.bytes) - max(grown, 0)
+	return garbage < frugalRate*now.at.Sub(before.at).Seconds()
+}
+
+// streamingPeak returns zero unless files stream. A stream that has all its buffers allocates only small objects.
 func streamingPeak(before, now heapStats) uint64 {
-	if now.live < streamingHeapMin || now.bytes-before.bytes < streamingObjectMin*(now.objects-before.objects) {
+	allocatesBlocks := now.bytes-before.bytes >= streamingObjectMin*(now.objects-before.objects)
+	streams := allocatesBlocks || (before.peak > 0 && now.frugal && 2*now.live <= doubledMax)
+	if now.live < streamingHeapMin || !streams {
 		return 0
 	}
 	return max(before.peak, now.live)
@@ -90,6 +109,11 @@ func gcPercent(now heapStats) int {
 	if now.peak == 0 {
 		return gcPercentDefault
 	}
-	headroom := max(now.peak*(100+gcPercentStreaming)/100-now.live, now.scannable)
+
+	percent := uint64(gcPercentStreaming)
+	if now.frugal {
+		percent = gcPercentFrugal
+	}
+	headroom := max(now.peak*(100+percent)/100-now.live, now.scannable)
 	return int(min(100*headroom/now.live, gcPercentDefault))
 }
