@@ -22,6 +22,10 @@ import (
 // already, so the pace of a stranger must not decide how long it lasts.
 const visitorHoldMax = 2 * time.Second
 
+// arrivalRateMin is the rate in bytes/s at which an unfinished block keeps its request alive. Eight requests on a line of
+// 64 kbit/s reach it.
+const arrivalRateMin = 1000
+
 // errStalled is the cause of a context that ended because a request went
 // without progress for too long.
 var errStalled = errors.New("no content within the time limit")
@@ -57,6 +61,8 @@ type fetch struct {
 	descent descent
 	failed  error // the first reason why the request cannot succeed
 	source  phaser
+	meter   meter            // the source, if it is one
+	metered int64            // its bytes at the last timeout
 	ahead   block.Prefetcher // the source, if it is one
 	sending *download        // the file that is being sent
 	folder  folder           // the directory to list, if any
@@ -75,6 +81,11 @@ type holder interface {
 
 // phaser is a getter, or an error of one, that can describe the current phase of its search.
 type phaser interface{ Phase() string }
+
+// meter is a getter that counts the bytes from its peers, in finished and unfinished blocks.
+type meter interface {
+	Received() (finished, unfinished int64)
+}
 
 // streamer is a getter that fetches a file faster if it is told that the file will be read, whole or in part.
 type streamer interface {
@@ -120,6 +131,11 @@ func fetchOf(ctx context.Context) *fetch {
 // stall cancels a request that has made no progress. It first records the awaited block and the search's phase, because
 // the source ends with the request, and boxo may answer before the source has returned its own error.
 func (f *fetch) stall() {
+	if f.isArriving() {
+		f.timer.Reset(f.timeout)
+		return
+	}
+
 	f.mu.Lock()
 	source := f.source
 	f.mu.Unlock()
@@ -133,6 +149,24 @@ func (f *fetch) stall() {
 	}
 	f.mu.Unlock()
 	f.cancel(errStalled)
+}
+
+// isArriving reports whether a block is under way, and enough has come since the last call. On a slow line, one block
+// takes longer than the timeout.
+func (f *fetch) isArriving() bool {
+	f.mu.Lock()
+	source := f.meter
+	f.mu.Unlock()
+	if source == nil {
+		return false
+	}
+	finished, unfinished := source.Received()
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	gained := finished + unfinished - f.metered
+	f.metered += gained
+	return !f.ended && unfinished > 0 && float64(gained) >= arrivalRateMin*f.timeout.Seconds()
 }
 
 // ask notes that the source is asked for c, until the returned function is called.
@@ -153,6 +187,7 @@ func (f *fetch) watch(source block.Getter) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.source, _ = source.(phaser)
+	f.meter, _ = source.(meter)
 	f.ahead, _ = source.(block.Prefetcher)
 	f.streams, _ = source.(streamer)
 	f.stream()

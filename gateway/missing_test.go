@@ -297,3 +297,38 @@ func TestLies(t *testing.T) {
 		}
 	}
 }
+
+// slowLine gains step bytes between two timeouts, and delivers after the third.
+type slowLine struct {
+	block.Getter
+	step     int64
+	timeouts atomic.Int64
+	complete chan struct{}
+}
+
+func (l *slowLine) Received() (finished, unfinished int64) {
+	n := l.timeouts.Add(1)
+	if n == 3 {
+		close(l.complete)
+	}
+	return 0, n * l.step
+}
+
+func (l *slowLine) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	select {
+	case <-l.complete:
+		return l.Getter.Get(ctx, c)
+	case <-ctx.Done():
+		return block.Block{}, ctx.Err()
+	}
+}
+
+func TestArrivingBlockOutlastsTheTimeout(t *testing.T) {
+	d := newDAG(t)
+	f := d.file(noise(1000), 1000, true)
+	for step, status := range map[int64]int{300: 200, 1: 504} {
+		line := &slowLine{Getter: d.memory(), step: step, complete: make(chan struct{})}
+		s := newSite(t, always(line), &memory{}, gateway.Options{RetrievalTimeout: 50 * time.Millisecond, PauseMax: time.Minute})
+		s.get("/ipfs/"+f.Cid().String()).want(t, status)
+	}
+}

@@ -95,6 +95,7 @@ type Options struct {
 	DNS Resolver
 
 	// RetrievalTimeout is how long a request may wait for content while its client is ready to read. Default 30 s.
+	// It starts again while a block is arriving, if the source has a method Received() (finished, unfinished int64).
 	RetrievalTimeout time.Duration
 
 	// PauseMax is how long a client may stop reading. Default: RetrievalTimeout if set, else RequestDurationMax, so

@@ -233,3 +233,9 @@ func (s session) Phase() string {
 	}
 	return phase
 }
+
+// Received returns the bytes that have arrived, by which the gateway tells a slow line from a stall.
+func (s session) Received() (finished, unfinished int64) {
+	p := s.Progress()
+	return p.Bytes, p.Arriving
+}
