@@ -8,11 +8,12 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
-// refetchTimeout bounds the search for a good copy of one damaged block.
+// refetchTimeout bounds the search for a good copy of one damaged block, and a pause of its download.
 const refetchTimeout = 20 * time.Second
 
 // ErrNoDisk means that there is no disk to verify: the blocks are in memory or in Options.Store.
@@ -84,19 +85,22 @@ func (n *Node) refetch(ctx context.Context, c cid.Cid) bool {
 	if n.exchange == nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, refetchTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if ours, err := n.attachments.Repair(ctx, c); ours {
+	if ours, err := n.attachments.Repair(ctx, c, refetchTimeout); ours {
 		return err == nil
 	}
+
 	s := n.Session(ctx)
+	ctx, cancel = netpath.WithProgress(ctx, refetchTimeout, func() int64 { return s.Progress().Arriving })
+	defer cancel()
 	s.network.Repair(ctx, c)
 	_, err := s.Get(ctx, c)
 	if err == nil {
 		err = s.flush(ctx)
 	}
 	if err != nil {
-		n.log.Warn("cannot refetch a damaged block", "cid", c, "err", err)
+		n.log.Warn("cannot refetch a damaged block", "cid", c, "err", netpath.Err(ctx, err))
 	}
 	return err == nil
 }

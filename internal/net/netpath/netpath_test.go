@@ -68,3 +68,17 @@ func TestTimeoutFollowsThePath(t *testing.T) {
 		})
 	}
 }
+
+func TestDownloadTimesOutOnlyWithoutProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		received := func() int64 { return min(time.Since(began), time.Minute).Milliseconds() }
+		ctx, cancel := netpath.WithProgress(t.Context(), 20*time.Second, received)
+		defer cancel()
+
+		<-ctx.Done()
+		if took := time.Since(began); took != 80*time.Second {
+			t.Errorf("a download that stops after a minute has ended after %v, want 80s", took)
+		}
+	})
+}

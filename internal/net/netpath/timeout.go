@@ -59,6 +59,22 @@ func Stretch(h host.Host, d time.Duration) time.Duration {
 	return time.Duration(factor * float64(d))
 }
 
+// blockTimeMax is about the time of the largest block at 16 kbit/s.
+const blockTimeMax = 20 * time.Minute
+
+// WithProgress is context.WithTimeout for the download of a block. The timeout starts again if received has grown during it.
+func WithProgress(ctx context.Context, timeout time.Duration, received func() int64) (context.Context, context.CancelFunc) {
+	var most int64
+	return WithExtension(ctx, timeout, blockTimeMax, func() time.Duration {
+		now := received()
+		if now <= most {
+			return 0
+		}
+		most = now
+		return timeout
+	})
+}
+
 // WithExtension returns a context that times out after first, unless more then grants further time, and so on up to
 // most in all. The calls of more do not overlap.
 func WithExtension(ctx context.Context, first, most time.Duration, more func() time.Duration) (context.Context, context.CancelFunc) {

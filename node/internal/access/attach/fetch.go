@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -15,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -188,8 +190,9 @@ func (s *Set) fetchEach(ctx context.Context, roots []cid.Cid, malformed func(cid
 	return nil
 }
 
-// Repair refetches a lost block from members, if it belongs to an attachment. Otherwise ours is false.
-func (s *Set) Repair(ctx context.Context, c cid.Cid) (ours bool, _ error) {
+// Repair refetches a lost block from members, if it belongs to an attachment. Otherwise ours is false. It gives up
+// after a timeout without new bytes.
+func (s *Set) Repair(ctx context.Context, c cid.Cid, timeout time.Duration) (ours bool, _ error) {
 	root := c
 	if scope, _ := s.o.Labels.Scope(c); scope != (labels.Scope{}) {
 		root = s.rootOf(scope)
@@ -200,8 +203,10 @@ func (s *Set) Repair(ctx context.Context, c cid.Cid) (ours bool, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	g := s.NewSession(ctx, root)
+	ctx, cancel = netpath.WithProgress(ctx, timeout, func() int64 { return g.Progress().Arriving })
+	defer cancel()
 	if _, err := g.Get(ctx, c); err != nil {
-		return true, err
+		return true, netpath.Err(ctx, err)
 	}
 	return true, g.flush(ctx)
 }
