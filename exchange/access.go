@@ -26,11 +26,15 @@ var errNotPermitted = errors.New("the peer is not permitted to learn of this blo
 //
 // A block that several sessions want is requested from the peers that any of them permits,
 // since an unrestricted session reveals it anyway. Options.MayServe controls serving.
-func (s *Session) Restrict(may func(peer.ID) bool) {
+func (s *Session) Restrict(may func(peer.ID) bool) { s.RestrictTo("", may) }
+
+// RestrictTo is Restrict for a named audience, such as the holders of one ticket. Restricted sessions that fetch the same
+// DAG share its unfinished blocks only if they name the same audience.
+func (s *Session) RestrictTo(audience string, may func(peer.ID) bool) {
 	s.x.mu.Lock()
 	s.may = may
 	s.x.mu.Unlock()
-	s.askOnly(swap.Restrict{Session: s.id, May: may})
+	s.askOnly(audience, swap.Restrict{Session: s.id, May: may})
 }
 
 // Avoid keeps the session from asking the peers for which avoids is true. Unlike with Restrict, which it must not be
@@ -44,15 +48,15 @@ func (s *Session) Avoid(avoids func(peer.ID) bool) {
 		}
 		return !avoids(p)
 	}
-	s.askOnly(swap.Restrict{Session: s.id, May: may, Public: true})
+	s.askOnly("", swap.Restrict{Session: s.id, May: may, Public: true})
 }
 
 // askOnly tells both machines which peers the session may ask.
-func (s *Session) askOnly(e swap.Restrict) {
+func (s *Session) askOnly(audience string, e swap.Restrict) {
 	s.x.post(context.Background(), func(ctx context.Context, d *driver) {
 		if s.x.sessionOpen(s.id) { // otherwise nothing would free the state
-			d.restrictions[s.id] = e.May
-			d.stepSwarm(ctx, swarm.Restrict{ID: s.id, May: e.May})
+			d.restrictions[s.id] = swarm.Restrict{ID: s.id, May: e.May, Audience: audience}
+			d.stepSwarm(ctx, d.restrictions[s.id])
 			d.stepSwap(ctx, e)
 		}
 	})

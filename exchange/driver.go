@@ -52,9 +52,9 @@ type driver struct {
 	finds        map[cid.Cid]context.CancelFunc
 	parked       map[uint64][]cid.Cid // by session: wants that wait until the swarm machine has decided its claims
 	orders       map[uint64]swarm.Order
-	restrictions map[uint64]func(peer.ID) bool // by session
-	webs         map[uint64]*webFetch          // by session
-	remotes      map[peer.ID]*remote           // peers that speak bitswap
+	restrictions map[uint64]swarm.Restrict // by session
+	webs         map[uint64]*webFetch      // by session
+	remotes      map[peer.ID]*remote       // peers that speak bitswap
 	members      map[peer.ID]*member
 	writes       map[uint64]write // by Seq
 	walks        map[swarm.Key]brokenWalk
@@ -87,7 +87,7 @@ func newDriver(x *Exchange) *driver {
 		finds:        make(map[cid.Cid]context.CancelFunc),
 		parked:       make(map[uint64][]cid.Cid),
 		orders:       make(map[uint64]swarm.Order),
-		restrictions: make(map[uint64]func(peer.ID) bool),
+		restrictions: make(map[uint64]swarm.Restrict),
 		webs:         make(map[uint64]*webFetch),
 		remotes:      make(map[peer.ID]*remote),
 		members:      make(map[peer.ID]*member),
@@ -225,7 +225,8 @@ func (d *driver) handle(ctx context.Context, in any) {
 	case swarm.Fetch:
 		if d.x.sessionOpen(in.ID) { // otherwise no CloseSession would end the fetch
 			d.orders[in.ID] = in.Order
-			in.May = d.restrictions[in.ID]
+			restriction := d.restrictions[in.ID]
+			in.May, in.Audience = restriction.May, restriction.Audience
 			d.stepSwap(ctx, swap.Begin{Session: in.ID, Root: in.Root})
 			d.stepSwarm(ctx, in)
 		}

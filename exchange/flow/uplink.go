@@ -11,13 +11,6 @@ const (
 	depthMax = 256
 	// rateTime is how long the highest rate is remembered, at least; at most it is twice that.
 	rateTime = 5 * time.Second
-	// A link is underused below lowShare of its rate, and full above fullShare. Between trials the depth of an underused
-	// link grows by one for each round of replies, and that of a full link shrinks depthRounds times more slowly.
-	lowShare    = 0.75
-	fullShare   = 0.9
-	depthRounds = 2
-	// depthDrift caps that growth, unless a trial has proven a greater depth: the rate may have been overestimated.
-	depthDrift = 4
 	// excessMax is how many replies beyond the depth may be unacknowledged. Replies that share the link are all
 	// late together, and with an overestimated rate their number would keep growing.
 	excessMax = 2
@@ -30,13 +23,8 @@ const (
 	// samplesMax is how many consecutive samples the rate is the median of. Late acknowledgements
 	// distort any single one.
 	samplesMax = 5
-	// A trial begins only after steadyMin samples in which the rate has not risen by more than steadyShare. While
-	// it rises by itself, the trial would get the credit.
-	steadyShare = 1.05
-	steadyMin   = 5
-	// A trial of a greater depth lasts from trialMin to trialMax, and must raise the rate by
-	// trialGain. After one that does not, there is none for trialPause.
-	trialMin   = 250 * time.Millisecond
+	// A trial of a greater depth lasts at most trialMax, and must raise the rate by trialGain. After one that does not,
+	// there is none for trialPause.
 	trialMax   = 5 * time.Second
 	trialGain  = 1.2
 	trialPause = 10 * time.Second
@@ -70,9 +58,7 @@ type Uplink struct {
 	samples   []float64  // bytes/s, the last samplesMax
 	rates     [2]float64 // bytes/s: the highest median since rotatedAt, and in the period before
 	rotatedAt time.Time  // when the period of rates[0] began
-	steady    int        // samples since the rate has risen
 	depth     float64    // replies that may share the link
-	proven    float64    // depth that has raised the rate in the last trial
 	trial     trial
 }
 
@@ -154,7 +140,7 @@ func (u *Uplink) sendTime(size int) time.Duration {
 // whether another reply is to follow at once: only then does the link limit the rate.
 func (u *Uplink) Arrived(now time.Time, r *Reply, rtt time.Duration, waiting bool) {
 	u.Lost(now, r)
-	rate := u.measure(now, r, rtt)
+	u.measure(now, r, rtt)
 	// It left the link a round trip ago, but not sooner than it can have been sent: round trips may be
 	// overestimated.
 	gone := min(rtt, max(0, now.Sub(r.begun)-u.sendTime(r.size)))
@@ -163,12 +149,12 @@ func (u *Uplink) Arrived(now time.Time, r *Reply, rtt time.Duration, waiting boo
 		u.queue(o)
 	}
 	u.inTransit = int(min(float64(u.out), u.Rate()*gone.Seconds()))
-	u.adjustDepth(now, r.size, rate, waiting && !u.slicing)
+	u.adjustDepth(now, waiting && !u.slicing)
 }
 
-// measure returns the current rate, or 0 if it cannot be measured. Acknowledgements arrive unevenly, so a sample
+// measure samples the rate at the arrival of a reply. Acknowledgements arrive unevenly, so a sample
 // spans at least the time that sending took, and one shorter than a round trip is dropped.
-func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) (rate float64) {
+func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) {
 	u.arrived += r.size
 	u.last = now
 	if r.begun.After(u.begun) {
@@ -176,7 +162,7 @@ func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) (rate float
 	}
 	span := max(now.Sub(r.last), r.begun.Sub(r.before))
 	if span < max(rtt, sampleMin) && u.Rate() > 0 {
-		return 0
+		return
 	}
 	if r.alone { // the link was idle for a round trip of that time
 		span = max(span-rtt, span/2)
@@ -184,22 +170,17 @@ func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) (rate float
 	if now.Sub(u.rotatedAt) >= rateTime {
 		u.rates, u.rotatedAt = [2]float64{0, u.rates[0]}, now
 	}
-	return u.sample(float64(u.arrived-r.arrived) / max(span, time.Millisecond).Seconds())
+	u.sample(float64(u.arrived-r.arrived) / max(span, time.Millisecond).Seconds())
 }
 
-// sample adds a sample of the rate, and returns the median of the latest ones.
-func (u *Uplink) sample(rate float64) (median float64) {
+// sample adds a sample of the rate.
+func (u *Uplink) sample(rate float64) {
 	u.samples = append(u.samples[max(0, len(u.samples)+1-samplesMax):], rate)
-	median = slices.Sorted(slices.Values(u.samples))[len(u.samples)/2]
-	u.steady++
-	if median > steadyShare*u.Rate() {
-		u.steady = 0
-	}
+	median := slices.Sorted(slices.Values(u.samples))[len(u.samples)/2]
 	u.rates[0] = max(u.rates[0], median)
 	if len(u.samples) < samplesMax {
 		u.rates[0] = median // too few samples to trust their maximum
 	}
-	return median
 }
 
 // Lost records that a reply will not be acknowledged.
@@ -255,8 +236,8 @@ func (u *Uplink) Ready(now time.Time) time.Time {
 	return at
 }
 
-// adjustDepth runs trials and adapts the depth between them. rate is the current one, or 0 if it was not measured.
-func (u *Uplink) adjustDepth(now time.Time, size int, rate float64, waiting bool) {
+// adjustDepth begins and judges trials.
+func (u *Uplink) adjustDepth(now time.Time, waiting bool) {
 	u.depth = max(u.depth, 1)
 	t := &u.trial
 	switch {
@@ -267,28 +248,16 @@ func (u *Uplink) adjustDepth(now time.Time, size int, rate float64, waiting bool
 		// A trial is running. Judge it after two rounds of replies: double the depth again if the rate has risen
 		// enough, and go back otherwise.
 		t.ended++
-		span := now.Sub(t.began)
-		needsReplies := t.ended < int(2*u.depth) && span < trialMax
-		if span < trialMin || needsReplies {
+		if t.ended < int(2*u.depth) && now.Sub(t.began) < trialMax {
 			return
 		}
 		if u.Rate() < trialGain*t.before {
 			u.abandonTrial(now)
-			u.proven = u.depth
 			return
 		}
 		u.beginTrial(now)
-	case u.steady >= steadyMin && !now.Before(t.rest):
+	case len(u.samples) == samplesMax && !now.Before(t.rest):
 		u.beginTrial(now)
-	case rate > 0:
-		// Between trials the depth drifts. The shares of one round of replies add up to about one.
-		share := float64(size) / float64(u.out+size) // of the bytes in flight
-		switch full := rate / u.Rate(); {
-		case full < lowShare:
-			u.depth = max(u.depth, min(u.depth+share, max(u.proven, depthDrift)))
-		case full > fullShare:
-			u.depth = max(u.depth-share/depthRounds, 1)
-		}
 	}
 }
 

@@ -189,14 +189,22 @@ func (m *Machine) restrict(e Restrict) {
 	if e.May == nil {
 		delete(d.fetch.may, e.ID)
 	}
+	m.admitAudience(d, e.Audience)
 	m.reconsiderFetch(d)
+}
+
+// admitAudience keeps the bytes of earlier and later senders apart, unless they belong to one audience.
+func (m *Machine) admitAudience(d *dag, audience string) {
+	f := d.fetch
+	if audience != "" && audience == f.audience {
+		return
+	}
+	f.unmixed, f.slicing = true, false
+	m.closeTails(d)
 }
 
 // reconsiderFetch applies a change of the sessions that fetch a DAG, or of their restrictions.
 func (m *Machine) reconsiderFetch(d *dag) {
-	d.fetch.unmixed = true // the earlier senders and the later ones may belong to different audiences
-	d.fetch.slicing = false
-	m.closeTails(d)
 	for _, l := range slices.Clone(d.links) {
 		m.reconsiderLink(l)
 	}

@@ -56,7 +56,7 @@ func (m *Machine) cancel(l *link, a *ask) {
 	if a.IsCancelled() {
 		return
 	}
-	a.BecomeCancelling(m.now, &l.r.src, m.cancelDelay)
+	a.BecomeCancelling(m.now, &l.r.src)
 	l.cancels++
 	if k := slices.Index(l.asking, a.leaf); k >= 0 { // not sent yet
 		l.asking = slices.Delete(l.asking, k, k+1)

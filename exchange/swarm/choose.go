@@ -81,6 +81,22 @@ func (m *Machine) fill(d *dag) {
 	m.watchShortage(d)
 }
 
+// shareOut cancels the requests beyond the windows that other peers have earned, if a newly proven peer has those leaves.
+// The first source of a DAG is asked for many. If it is slow, it would answer a cancel in the endgame too late.
+func (m *Machine) shareOut(to *link) {
+	for _, from := range to.d.links {
+		earned := max(2*source.DepthMin, from.r.src.Window.Measured()/to.d.fetch.leafSize)
+		if from == to || from.r.bitswap || len(from.asks) <= earned {
+			continue
+		}
+		for _, a := range slices.Clone(from.asks[earned:]) {
+			if !a.pulls && to.has.has(a.leaf) {
+				m.cancel(from, a)
+			}
+		}
+	}
+}
+
 // askEarly requests a DAG's only leaf before a likely sender has answered the Open, which saves a round trip. A leaf
 // that has begun to arrive waits, since a server keeps no early Resume.
 func (m *Machine) askEarly(d *dag) {
@@ -97,10 +113,10 @@ func (m *Machine) askEarly(d *dag) {
 	}
 }
 
-// choose returns the cheapest peer that has room and a free leaf, or nil. A peer that would delay
-// the end of the fetch, or repeat slices, is passed over if a cheaper one has the leaf, even a busy one.
+// choose returns the cheapest peer that has room and a free leaf, or nil. A peer that would repeat slices
+// is passed over if a cheaper one has the leaf, even a busy one.
 func (m *Machine) choose(d *dag) (best *link, leaf int) {
-	timeLeft, limited := d.timeLeft(), m.isLimited(d)
+	limited := m.isLimited(d)
 	for _, l := range d.links {
 		if !l.hasAny(d.fetch.need) || !l.hasRoom() {
 			continue
@@ -115,8 +131,7 @@ func (m *Machine) choose(d *dag) (best *link, leaf int) {
 			continue
 		}
 		repeatsTail := !l.r.resumes && d.tailLen(i) > 0
-		isPoor := repeatsTail || m.nextCost(l) > timeLeft
-		if !isPoor || !m.cheaperElsewhere(l, i) {
+		if !repeatsTail || !m.cheaperElsewhere(l, i) {
 			best, leaf = l, i
 		}
 	}
@@ -127,20 +142,6 @@ func (m *Machine) cheaperElsewhere(l *link, i int) bool {
 	return slices.ContainsFunc(l.d.links, func(o *link) bool {
 		return o != l && o.serves() && m.offers(o, i) && m.nextCost(o) < m.nextCost(l)
 	})
-}
-
-// timeLeft estimates how long the fetch takes if every peer sends at its rate.
-func (d *dag) timeLeft() time.Duration {
-	rate, rtt := 0.0, time.Duration(0)
-	for _, l := range d.links {
-		if l.serves() {
-			rate, rtt = rate+l.r.src.Window.Rate, max(rtt, l.r.rtt())
-		}
-	}
-	if rate == 0 {
-		return forever
-	}
-	return 2*rtt + source.SavingMin + time.Duration(float64(d.fetch.toCome())*float64(d.fetch.leafSize)/rate*float64(time.Second))
 }
 
 // serves reports whether the peer accepts requests, busy or not.
@@ -262,6 +263,7 @@ func (m *Machine) steal(d *dag) {
 		// A leaf that no cancel can stop is requested twice. For any other, the thief is noted as the successor.
 		c.from.r.noteSilence(m.now)
 		if c.begun() {
+			c.ask.clearSuccessor() // or a slow peer's late answers would keep that one from stealing more
 			m.cancel(c.from, c.ask)
 			m.ask(to, c.ask.leaf)
 			continue

@@ -170,7 +170,6 @@ func (m *Machine) expireCancels(r *remote) {
 			if r.src.Partial == 0 {
 				r.record.faults++
 			}
-			m.cancelDelay.Unanswered(&a.Ask, &r.src)
 
 			// Peers whose answers are lost would take the leaf from each other for ever, and none would stall.
 			if a.revived && r.src.Partial == 0 && !r.src.Path.Busy {

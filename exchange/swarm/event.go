@@ -160,11 +160,14 @@ type (
 		Order Order
 		Eager bool               // with Parts, the first leaves may still follow the nodes
 		May   func(peer.ID) bool // the peers to which it may name the DAG; nil permits all
+		// Audience names those peers. Fetches of one audience share their unfinished leaves. "" equals no other.
+		Audience string
 	}
-	// Restrict replaces the May of a Fetch.
+	// Restrict replaces the May and the Audience of a Fetch.
 	Restrict struct {
-		ID  uint64
-		May func(peer.ID) bool
+		ID       uint64
+		May      func(peer.ID) bool
+		Audience string
 	}
 	// Reconsider means that Options.MayServe or a May has new answers for these peers, or for any if
 	// there are none.

@@ -21,6 +21,7 @@ type fetch struct {
 	reads     map[uint64]int                // the leaf that each reader is at; -1 if it reads parts
 	providers []peer.ID                     // said to have the DAG, connected or not
 	may       map[uint64]func(peer.ID) bool // of those ids that are restricted
+	audience  string                        // of the first
 
 	need       leaves    // not here yet
 	left       int       // how many those are
@@ -85,7 +86,7 @@ func (m *Machine) fetch(e Fetch) {
 	if d.fetch == nil {
 		d.fetch = &fetch{reads: make(map[uint64]int), may: make(map[uint64]func(peer.ID) bool), leafSize: source.SizeUnknown, began: m.now}
 		d.fetch.tails = make(map[int]*pulled)
-		d.fetch.outsider = m.o.Outsider
+		d.fetch.outsider, d.fetch.audience = m.o.Outsider, e.Audience
 		d.fetch.seq, d.fetch.disputed = d.seq, make(map[int]partial.Evidence)
 		d.fetch.settle.Fire = func() { m.settle(d) }
 		d.fetch.shortage.rescan.Fire = func() { m.touch(d) }
@@ -110,6 +111,7 @@ func (m *Machine) fetch(e Fetch) {
 	// a Load is running, whose end will.
 	switch {
 	case len(f.ids) > 1 && len(f.may) > 0:
+		m.admitAudience(d, e.Audience)
 		m.reconsiderFetch(d)
 	case len(f.ids) > 1:
 		m.touch(d)

@@ -182,7 +182,7 @@ func (l *link) isBarred(now time.Time, i int) bool {
 
 // denialsMax is how often a peer may announce a leaf and then deny it. If it has denied many more
 // leaves than it has sent, once is enough.
-const denialsMax = upload.RedirectsMax + 1
+const denialsMax = upload.RedirectsMax + 2
 
 // isBelieved reports whether the peer's announcement of a leaf counts.
 func (l *link) isBelieved(i int) bool {

@@ -107,22 +107,21 @@ type Machine struct {
 	now time.Time
 	out []Action
 
-	peers       map[peer.ID]*remote
-	order       []*remote // oldest first: maps have no order that a seed could fix
-	dags        map[Key]*dag
-	fetches     map[uint64]*dag
-	dirtyDAGs   []*dag // to fill before the Step ends
-	outboxes    machine.Outboxes
-	alarms      alarm.Alarms
-	bannedAt    time.Time // when a peer was last banned; see trial.go
-	turns       uint64    // leaves that were asked for, ever
-	cancelDelay source.CancelDelay
-	seq         uint64
-	uploads     *upload.Scheduler
-	prober      prober
-	parts       partial.Set
-	tails       int // of all fetches
-	stats       Stats
+	peers     map[peer.ID]*remote
+	order     []*remote // oldest first: maps have no order that a seed could fix
+	dags      map[Key]*dag
+	fetches   map[uint64]*dag
+	dirtyDAGs []*dag // to fill before the Step ends
+	outboxes  machine.Outboxes
+	alarms    alarm.Alarms
+	bannedAt  time.Time // when a peer was last banned; see trial.go
+	turns     uint64    // leaves that were asked for, ever
+	seq       uint64
+	uploads   *upload.Scheduler
+	prober    prober
+	parts     partial.Set
+	tails     int // of all fetches
+	stats     Stats
 }
 
 // New returns a machine without peers.

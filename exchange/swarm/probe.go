@@ -2,7 +2,6 @@ package swarm
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
@@ -25,8 +24,6 @@ const (
 	// probedMax is how many peers are pinged in turn. Few are enough, and are seen more often
 	// with an empty queue.
 	probedMax = 6
-
-	noDelay = time.Duration(math.MaxInt64)
 )
 
 // probe is the state of pings to one peer.
@@ -34,7 +31,7 @@ type probe struct {
 	epoch    time.Time     // of our clock, as that peer sees it
 	sentAt   time.Time     // zero if the Ping only tests a silent path
 	awaiting bool          // for ever, if the peer is too old to know Ping
-	least    time.Duration // one-way delay, or noDelay
+	least    time.Duration // one-way delay, or forever until it is measured
 }
 
 // prober holds the last measurement.
@@ -77,7 +74,7 @@ func (m *Machine) ping() {
 		return cmp.Or(burden(a)-burden(b), a.probe.sentAt.Compare(b.probe.sentAt))
 	})
 	for k, r := range downloaders {
-		if k == 0 || r.probe.least == noDelay {
+		if k == 0 || r.probe.least == forever {
 			r.probe.awaiting, r.probe.sentAt = true, m.now
 			m.send(r, frame.Ping{})
 		}
@@ -108,7 +105,7 @@ func (m *Machine) handlePong(r *remote, f frame.Pong) {
 	p.least = min(p.least, delay)
 	if r != last.from && !m.uploads.Measured(min(delay-p.least, last.queue)) {
 		for _, o := range m.order { // a route may have changed, or a clock drifted
-			o.probe.least = noDelay
+			o.probe.least = forever
 		}
 		p.least = delay
 	}

@@ -14,7 +14,8 @@ const (
 	// readers would keep asking the same peer for the same leaf.
 	urgentDelay = 500 * time.Millisecond
 	// scarceMax is how many holders a leaf may have to go before awaited ones in a crowd. Its holder
-	// should spread it, and a seed refuses to send an awaited leaf twice.
+	// should spread it, and a seed refuses to send an awaited leaf twice. Slices spread without that, and all leaves
+	// would end together, long after a reader could have begun.
 	scarceMax = 2
 )
 
@@ -28,7 +29,7 @@ func (m *Machine) nextLeaf(l *link) int {
 		return m.firstLeaf(l)
 	}
 	rarest := m.rarestLeaf(l)
-	if rarest >= 0 && l.r.dividesUplink() && l.d.stock.Holders(rarest) <= scarceMax && l.d.isCrowded() {
+	if rarest >= 0 && !l.isPulled() && l.r.dividesUplink() && l.d.stock.Holders(rarest) <= scarceMax && l.d.isCrowded() {
 		return rarest
 	}
 	if i := m.awaitedLeaf(l, urgentDelay); i >= 0 {

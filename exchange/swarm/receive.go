@@ -7,6 +7,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // receiving counts the bytes of an unfinished frame.
@@ -50,6 +51,9 @@ func (m *Machine) leaf(r *remote, e Leaf) {
 	d.fetch.leafSize = source.NextSize(d.fetch.leafSize, e.Block.Size())
 	r.crawl = crawl{}
 	r.record.wasted = 0
+	if r.src.Blocks() == 1 && e.Block.Size() >= upload.Quantum { // each smaller leaf would cost a Cancel too
+		m.shareOut(l)
+	}
 	m.deliverLeaf(l, e)
 	m.markFetched(d, e.Number)
 	m.settleDispute(d.fetch, e.Number, e.Block)
@@ -145,7 +149,6 @@ func (m *Machine) handleMiss(l *link, f frame.Miss) {
 }
 
 func (m *Machine) missedAsk(l *link, a *ask, reason frame.MissReason) {
-	m.cancelDelay.Answered(m.now, &a.Ask)
 	switch reason {
 	case frame.MissLate:
 		a.BecomeComing(m.now, &l.r.src)

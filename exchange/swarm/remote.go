@@ -91,7 +91,7 @@ func (m *Machine) peerUp(e PeerUp) {
 		r.locate(e)
 		return
 	}
-	r := &remote{id: e.Peer, bitswap: e.Bitswap, grant: grant{size: upload.AllowStart}, probe: probe{epoch: m.now, least: noDelay}}
+	r := &remote{id: e.Peer, bitswap: e.Bitswap, grant: grant{size: upload.AllowStart}, probe: probe{epoch: m.now, least: forever}}
 	// Start at random, so that frames left over from an earlier connection match no new channel.
 	r.lastChannel = uint32(m.rng.Int64N(frame.ChannelMax))
 	r.src = source.Make(policy(e.Bitswap), m.o.Appetite)

@@ -177,7 +177,9 @@ func TestCrowdsOnBadLines(t *testing.T) {
 				}
 				return s.fetchAll()
 			}
-			if whole, sliced := run(true), run(false); sliced > whole {
+			whole, sliced := run(true), run(false)
+			t.Logf("%.2f times the time with whole leaves", sliced.Seconds()/whole.Seconds())
+			if sliced > whole {
 				t.Errorf("the crowd took %v with slices, and %v with whole leaves", sliced, whole)
 			}
 		})
@@ -244,5 +246,56 @@ func TestLoneReaderGetsWholeLeaves(t *testing.T) {
 	reader.Step(swarm.Fetch{ID: 1, Root: s.root})
 	if !s.Run(10*time.Second, func() bool { return !reader.done.IsZero() }) {
 		t.Errorf("%d of 8 leaves have come whole", reader.got)
+	}
+}
+
+// A reader that gets a first copy falls silent, with its connections open.
+func TestSilentReaderHoldsUpNoCrowd(t *testing.T) {
+	for seed := range uint64(3) {
+		calm := smallCrowd(t, seed).fetchAll()
+
+		s := smallCrowd(t, seed)
+		var silent peer.ID
+		s.nodes[0].intercept(func(action any) bool {
+			if a, ok := action.(swarm.ServeSlice); ok && silent == "" && s.Elapsed() > 2*time.Second {
+				silent = a.Peer
+			}
+			return true
+		})
+		for _, n := range s.nodes[1:] {
+			n.intercept(func(any) bool {
+				if n.ID == silent {
+					n.done = s.Now() // so that it is not awaited
+				}
+				return n.ID != silent
+			})
+		}
+		if took := s.fetchAll(); took > calm+5*time.Second {
+			t.Errorf("seed %d: the crowd took %v, and %v undisturbed", seed, took, calm)
+		}
+	}
+}
+
+func TestOnlyAnotherAudienceEndsSlicing(t *testing.T) {
+	anyPeer := func(peer.ID) bool { return true }
+	for audience, keeps := range map[string]bool{"ticket": true, "other ticket": false, "": false} {
+		s := smallCrowd(t, 1)
+		reader := s.nodes[1]
+		reader.Step(swarm.Fetch{ID: 1, Root: s.root, May: anyPeer, Audience: "ticket"})
+		pulls := 0
+		s.After(2*time.Second, func() {
+			reader.Step(swarm.Fetch{ID: 2, Root: s.root, May: anyPeer, Audience: audience})
+			reader.Step(swarm.Leave{ID: 2})
+			reader.intercept(func(action any) bool {
+				if _, ok := action.(swarm.Join); ok {
+					pulls++
+				}
+				return true
+			})
+		})
+		s.fetchAll()
+		if (pulls > 0) != keeps {
+			t.Errorf("after a fetch for %q, %d leaves were joined from slices", audience, pulls)
+		}
 	}
 }

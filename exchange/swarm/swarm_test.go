@@ -333,3 +333,19 @@ func TestLeavesOut(t *testing.T) {
 		t.Errorf("%d leaves out, want 1", n)
 	}
 }
+
+// The nearest seed pushes its credit before the others are known to be faster.
+func TestSlowFirstSeedIsRelievedEarly(t *testing.T) {
+	s := newSim(t, 1, 64, 256<<10)
+	slow, fast, reader := s.node(20*ms, 10*mbit).fillUp(), s.node(50*ms, 50*mbit).fillUp(), s.node(20*ms, 10*mbit)
+	s.connect(reader, slow)
+	s.connect(reader, fast)
+	reader.Step(swarm.Fetch{ID: 1, Root: s.root})
+	s.Run(500*ms, nil)
+
+	for _, p := range reader.Swarm.Table() {
+		if p.Peer == slow.ID && p.Asked > 1<<20 {
+			t.Errorf("the slow seed still owes %d bytes, want at most 1 MiB", p.Asked)
+		}
+	}
+}

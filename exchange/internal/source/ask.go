@@ -44,9 +44,9 @@ func (a *Ask) IsCancelled() bool { return a.state != Sent }
 func (a *Ask) Deadline() time.Time { return a.deadline }
 
 // BecomeCancelling records that a cancel goes to s.
-func (a *Ask) BecomeCancelling(now time.Time, s *Source, usual CancelDelay) {
+func (a *Ask) BecomeCancelling(now time.Time, s *Source) {
 	a.state, a.cancelledAt = Cancelling, now
-	a.deadline = now.Add(max(cancelTime, cancelTrips*s.Window.RTT, 2*usual.estimate))
+	a.deadline = now.Add(max(cancelTime, cancelTrips*s.Window.RTT))
 }
 
 // BecomeComing records that s has answered "too late". That means nothing without a cancel.
@@ -80,30 +80,4 @@ func (a *Ask) Check() error {
 		return fmt.Errorf("source 3: ask in state %d has deadline %v", a.state, a.deadline)
 	}
 	return nil
-}
-
-// CancelDelay estimates how long peers take to answer a cancel. It rises at once and falls
-// slowly. The zero value is ready.
-type CancelDelay struct{ estimate time.Duration }
-
-// Answered takes a sample from a miss for the ask.
-func (c *CancelDelay) Answered(now time.Time, a *Ask) {
-	if a.state == Cancelling {
-		c.sample(now.Sub(a.cancelledAt))
-	}
-}
-
-// Unanswered raises the estimate when a source that has delivered lets a cancel expire: answers
-// may all take longer than was thought.
-func (c *CancelDelay) Unanswered(a *Ask, s *Source) {
-	if a.state == Cancelling && s.blocks > 0 {
-		c.sample(c.estimate*3/2 + cancelTime/2)
-	}
-}
-
-func (c *CancelDelay) sample(d time.Duration) {
-	if d < c.estimate {
-		d = (7*c.estimate + d) / 8
-	}
-	c.estimate = min(d, cancelTimeMax)
 }

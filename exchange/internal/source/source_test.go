@@ -49,7 +49,7 @@ func TestAskExpires(t *testing.T) {
 	} {
 		s, start := newSource(), time.Unix(1e9, 0)
 		a := source.Ask{Since: start}
-		a.BecomeCancelling(start, &s, source.CancelDelay{})
+		a.BecomeCancelling(start, &s)
 		if c.coming {
 			a.BecomeComing(start, &s)
 		}

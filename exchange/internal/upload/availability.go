@@ -2,19 +2,14 @@ package upload
 
 import "math"
 
-// Replies that overlap keep the uplink full, but each arrives later. That pays for a DAG of more than
-// bulkLeaves leaves, except for the last tailLeaves that a downloader gets: the crowd waits for those.
-const (
-	bulkLeaves = 16
-	tailLeaves = 8
-)
+// Replies that overlap keep the uplink full, but each arrives later. That pays for a DAG of more than bulkLeaves leaves.
+const bulkLeaves = 16
 
 // Stock records, by leaf number, which leaves of one DAG are here and how far they have spread. The blocks that are
 // wanted by CID make up one more stock.
 type Stock struct {
 	leaves []supply
 	unsent int // leaves that exist only here
-	here   int // leaves in stock
 }
 
 type supply struct {
@@ -95,19 +90,10 @@ func (s *Stock) update(leaf int, change func(*supply)) {
 	if l.isUnsent() {
 		s.unsent--
 	}
-	absent := l.size == 0
 	change(l)
-	if absent && l.size > 0 {
-		s.here++
-	}
 	if l.isUnsent() {
 		s.unsent++
 	}
-}
-
-// isBulk reports whether much of a long DAG has yet to pass through this node.
-func (s *Stock) isBulk() bool {
-	return len(s.leaves) > bulkLeaves && (s.unsent > 0 || len(s.leaves)-s.here > tailLeaves)
 }
 
 // IsSmall reports whether the whole DAG is here and small enough to skip the queue.

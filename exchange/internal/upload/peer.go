@@ -106,13 +106,5 @@ func (p *Peer) wantsLittle() bool {
 	return p.queued <= smallSize && !slices.ContainsFunc(p.queues, func(q *Queue) bool { return q.Len() > 0 && !q.isSmall() })
 }
 
-// unshared returns how many leaves the peer was lately the first to get and has not passed on.
-func (p *Peer) unshared(now time.Time) (n int) {
-	for _, q := range p.queues {
-		n += q.unshared(now)
-	}
-	return n
-}
-
 // Earn records that the peer has sent us new bytes, for which its turns come sooner for a while.
 func (p *Peer) Earn(now time.Time) { p.givesUntil = now.Add(unsharedTime) }

@@ -12,8 +12,9 @@ const unsharedTime = 10 * time.Second
 // partMin is the fewest bytes that are sent of a larger leaf. Any part costs a read of the whole.
 const partMin = 16 << 10
 
-// RedirectsMax is how often a peer is sent elsewhere for the same bytes. Once more, and it would take them for gone.
-const RedirectsMax = 7
+// RedirectsMax is how often a peer is sent elsewhere for the same bytes. It takes them for gone after two more, of
+// which one may be a late answer for earlier bytes.
+const RedirectsMax = 6
 
 // Queue holds one peer's unanswered requests for the blocks of one stock.
 type Queue struct {
@@ -28,9 +29,9 @@ type Queue struct {
 	parked map[int]request // pulls that wait for more of their leaf
 
 	redirects   map[int]redirects // by leaf
-	firstCopies map[int]time.Time // leaves that no other peer has, and when this one was sent them
+	awaitsIdle  bool              // see EndRedirects
+	firstCopies map[int]time.Time // leaves that no other peer has, and when this one got their first slices
 	spreads     bool              // the peer has passed on some of one
-	firstOrder  []int             // the same, oldest first; may hold some that have spread since
 }
 
 // request is a queued leaf.
@@ -203,7 +204,7 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 // takeShare counts size bytes of a reply against the uplink. One that needs no turn counts only towards the rate.
 func (s *Scheduler) takeShare(r *Reply, size int) {
 	p := r.queue.peer
-	s.uplink.Bulk = p.protocol == Swarm && r.queue.stock.isBulk()
+	s.uplink.Bulk = p.protocol == Swarm && len(r.queue.stock.leaves) > bulkLeaves
 	if _, ok := r.Slice(); ok {
 		r.share = s.uplink.BeginSlice(s.now, size, p.RTT)
 	} else {
@@ -221,27 +222,26 @@ func (s *Scheduler) redirect(q *Queue, r request) bool {
 		return false
 	}
 	earlier := q.redirects[r.Number]
-	if earlier.end != r.end {
-		earlier = redirects{end: r.end}
-	}
 	if earlier.count == RedirectsMax {
 		return false
 	}
 	earlier.count++
 	q.redirects[r.Number] = earlier
+	q.awaitsIdle = true
 	return true
 }
 
-// EndRedirects reports, once, that the peer was sent elsewhere and would not be any more.
+// EndRedirects reports, once, that the peer was sent elsewhere and would not be any more. The counts stay, as the
+// peer's do: a first copy may yet be reclaimed.
 func (q *Queue) EndRedirects() bool {
-	if len(q.redirects) == 0 || q.hasUnsent() {
+	if !q.awaitsIdle || q.hasUnsent() {
 		return false
 	}
-	clear(q.redirects)
+	q.awaitsIdle = false
 	return true
 }
 
-// redirects counts how often a peer was sent elsewhere for the bytes before end.
+// redirects counts how often a peer was sent elsewhere since it first pulled the bytes before end.
 type redirects struct{ end, count int }
 
 // addsNothing reports whether the next bytes of a request are no news to the crowd: they were sent before, or the peer
@@ -266,7 +266,7 @@ func (s *Scheduler) beginLeaves(q *Queue) *Reply {
 		offsets[k] = q.set[leaf].offset
 	}
 
-	r := s.begin(q, q.take(s.now, n), size)
+	r := s.begin(q, q.take(n), size)
 	r.offsets = offsets
 	return r
 }
@@ -314,24 +314,15 @@ func (q *Queue) fit(sizeMax int) (n, size int) {
 }
 
 // take removes the first n leaves and counts them as sent.
-func (q *Queue) take(now time.Time, n int) []int {
+func (q *Queue) take(n int) []int {
 	taken := slices.Clone(q.leaves[:n])
 	q.leaves = slices.Delete(q.leaves, 0, n)
 	for _, leaf := range taken {
 		as := q.set[leaf]
 		q.release(leaf)
-		if q.stock.leaves[leaf].isUnsent() && q.peer.protocol == Swarm {
-			q.addFirstCopy(now, leaf)
-		}
 		as.Stock.addCopy(as.Number)
 	}
 	return taken
-}
-
-func (q *Queue) addFirstCopy(now time.Time, leaf int) {
-	q.unshared(now) // forgets the old ones
-	q.firstCopies[leaf] = now
-	q.firstOrder = append(q.firstOrder, leaf)
 }
 
 // PassedOn records that a leaf has reached a second peer.
@@ -345,16 +336,4 @@ func (q *Queue) SlicePassedOn(leaf int) {
 	if _, wasFirst := q.firstCopies[leaf]; wasFirst {
 		q.spreads = true
 	}
-}
-
-func (q *Queue) unshared(now time.Time) int {
-	for len(q.firstOrder) > 0 {
-		leaf := q.firstOrder[0]
-		if at, ok := q.firstCopies[leaf]; ok && now.Sub(at) < unsharedTime {
-			break
-		}
-		delete(q.firstCopies, leaf)
-		q.firstOrder = q.firstOrder[1:]
-	}
-	return len(q.firstCopies)
 }

@@ -10,12 +10,10 @@ import (
 )
 
 // A reply to a peer that has never acknowledged one is lost after newcomerTime plus twice its expected duration.
-// Until the uplink is measured that assumes newcomerRate, in bytes/s, halved for each reply lost in a row, up to
-// halvingsMax times.
+// Until the uplink is measured that assumes newcomerRate, in bytes/s.
 const (
 	newcomerTime = 500 * time.Millisecond
 	newcomerRate = 1 << 20
-	halvingsMax  = 2
 )
 
 // Any reply is lost after replyTimeMin plus its duration at replyRateMin, in bytes/s. A peer that reads more slowly
@@ -94,7 +92,7 @@ func (s *Scheduler) timeout(p *Peer, size int) time.Duration {
 	if p.protocol == Bitswap {
 		return 2 * newcomerTime // only the write is awaited
 	}
-	rate := cmp.Or(s.uplink.Rate(), newcomerRate/float64(int(1)<<min(s.lostInRow, halvingsMax)))
+	rate := cmp.Or(s.uplink.Rate(), newcomerRate)
 	return min(max(newcomerTime, min(p.RTT, replyTimeMin))+time.Duration(2*float64(size)/rate*float64(time.Second)), long)
 }
 
@@ -109,8 +107,15 @@ func (s *Scheduler) expire(r *Reply) {
 		r.stuck = r.size
 		s.stuck += r.size
 	}
+
+	// The crowd must not wait for a peer that has fallen silent. Timeouts are usual for newcomers and on a slow uplink.
+	seemsSilent := p.acked && s.uplink.Rate() > 2*replyRateMin
+	if _, isSlice := r.Slice(); isSlice && seemsSilent {
+		for _, leaf := range r.unacked {
+			s.reclaimFirstCopy(r.queue, leaf)
+		}
+	}
 	p.lostInRow++
-	s.lostInRow++
 	s.becomeLost(r)
 }
 
@@ -195,7 +200,7 @@ func (s *Scheduler) becomeArrived(r *Reply, rtt time.Duration) {
 	if r.share != nil { // even if it was Lost: that is how a slow uplink gets measured
 		s.uplink.Arrived(s.now, r.share, rtt, s.hasRequests())
 	}
-	p.lostInRow, s.lostInRow = 0, 0
+	p.lostInRow = 0
 	p.pipeline.delivered(r.size, s.now.Sub(r.begun)-rtt)
 	if r.writeEnded {
 		s.finish(r)

@@ -35,6 +35,9 @@ type Slice struct {
 // false if the peer should get them elsewhere. That answer waits for no turn, since the peer asks no other meanwhile.
 func (s *Scheduler) Pull(q *Queue, leaf, tail int) bool {
 	pull := request{Leaf: Leaf{q.stock, leaf}, end: q.stock.Size(leaf) - tail, since: s.now}
+	if q.redirects[leaf].end != pull.end {
+		q.redirects[leaf] = redirects{end: pull.end}
+	}
 	if q.hasUnsent() && s.isCrowded(q.peer) && s.redirect(q, pull) {
 		return false
 	}
@@ -107,13 +110,20 @@ func (s *Scheduler) mayGoOn(p *Peer, pull request) bool {
 // unsent again, and goes to another: a free rider then costs the crowd a few slices instead of a leaf.
 func (s *Scheduler) noteFirstCopy(q *Queue, leaf int, slice Slice) {
 	if !q.stock.IsBegun(leaf) {
-		q.addFirstCopy(s.now, leaf)
+		q.firstCopies[leaf] = s.now
 	}
 	q.stock.Spread(leaf, slice.Size-slice.Offset)
 
 	since, unshared := q.firstCopies[leaf]
 	hadSeveral := slice.Size-slice.End > slicesMin*(slice.End-slice.Offset)
 	if unshared && !q.spreads && hadSeveral && s.now.Sub(since) > hoardTime+pullTrips*q.peer.RTT {
+		s.reclaimFirstCopy(q, leaf)
+	}
+}
+
+// reclaimFirstCopy counts a leaf as unsent again if its first copy went to this peer, which gets no other for a while.
+func (s *Scheduler) reclaimFirstCopy(q *Queue, leaf int) {
+	if _, wasFirst := q.firstCopies[leaf]; wasFirst {
 		q.peer.hoardsUntil = s.now.Add(unsharedTime)
 		q.stock.forgetSlices(leaf)
 	}

@@ -1,7 +1,7 @@
 // Package upload schedules the uplink for both protocols: how much peers may request, whose turn it is, and which blocks
 // or slices a turn carries. It knows no wire format and reads no clock. Read upload.go first, then queue.go.
 //
-// No peer is choked. Peers that give to us, or pass our leaves on, get their turns sooner.
+// No peer is choked. Peers that give to us get their turns sooner.
 //
 // A Reply counts against the uplink until the receiver acknowledges it, because a finished write
 // only shows that a buffer accepted it:
@@ -62,11 +62,10 @@ type Scheduler struct {
 	now      time.Time
 	peers    []*Peer // oldest first
 
-	uplink    flow.Uplink
-	brake     flow.Brake
-	writing   int // bytes of unwritten replies
-	stuck     int // the part of those that has timed out
-	lostInRow int // replies lost since one arrived
+	uplink  flow.Uplink
+	brake   flow.Brake
+	writing int // bytes of unwritten replies
+	stuck   int // the part of those that has timed out
 
 	lossFoundAt time.Time // when a path last became lossy
 
@@ -139,17 +138,13 @@ func (s *Scheduler) before(a, b *Peer) bool {
 	return cmp.Or(a.lostInRow-b.lostInRow, cmp.Compare(s.claim(b), s.claim(a))) < 0
 }
 
-// claim returns a peer's claim to the next turn: the seconds since its last, less one turn for each leaf that
-// it has not passed on. A leaf sent to a peer that spreads it reaches the others too.
+// claim returns a peer's claim to the next turn: the seconds since its last, which count more if it gives to us.
 func (s *Scheduler) claim(p *Peer) float64 {
 	waited := s.now.Sub(p.lastTurn).Seconds()
 	if s.now.Before(p.givesUntil) {
-		waited *= giverWeight
+		return giverWeight * waited
 	}
-	if s.uplink.Rate() == 0 {
-		return waited
-	}
-	return waited - float64(p.unshared(s.now))*Quantum/s.uplink.Rate()
+	return waited
 }
 
 // mayReply reports whether a reply to the peer may begin now.

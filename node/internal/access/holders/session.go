@@ -99,7 +99,8 @@ func (h *Holders) restrict(s *session) {
 
 	// Other holders are asked only after the issuer has answered, or has had its time.
 	if why == nil {
-		s.Restrict(func(p peer.ID) bool { return (p == t.Peer.ID || s.issuerAsked.Load()) && h.mayLearnCIDs(p, t) })
+		mayAsk := func(p peer.ID) bool { return (p == t.Peer.ID || s.issuerAsked.Load()) && h.mayLearnCIDs(p, t) }
+		s.RestrictTo(string(t.scope[:]), mayAsk)
 	} else {
 		s.ended.Store(&why)
 		s.Restrict(func(p peer.ID) bool { return p == t.Peer.ID })
