@@ -35,7 +35,7 @@ func (h *Holders) InternetKeys() (keys []cid.Cid, fetching bool) {
 	for s := range h.sessions {
 		if t := s.ticket; t.Internet && !t.issued {
 			fetching = true
-			if time.Since(t.since) > meetDelay {
+			if time.Since(t.since) > announceDelay {
 				keys = append(keys, t.key)
 			}
 		}

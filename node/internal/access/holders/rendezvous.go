@@ -17,8 +17,10 @@ import (
 
 const (
 	// meetDelay is how long a fetch by ticket runs before it advertises itself and looks for other receivers: a
-	// shorter one is not worth a search.
-	meetDelay = 2 * time.Second
+	// shorter one is not worth a search. Any later, a crowd has begun whole leaves that it could have passed on in slices.
+	meetDelay = 500 * time.Millisecond
+	// announceDelay replaces it for the public network, where a record costs dozens of connections.
+	announceDelay = 2 * time.Second
 	// meetPause is the pause before the second search. It doubles up to meetPauseMax.
 	meetPause    = 5 * time.Second
 	meetPauseMax = time.Minute
