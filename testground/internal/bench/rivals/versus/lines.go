@@ -23,8 +23,8 @@ import (
 const (
 	// curlTimeMax ends a cell in which TCP's retransmissions keep falling into the outages.
 	curlTimeMax = 5 * time.Minute
-	// overtime is how long a download may exceed its bar before it counts as failed.
-	overtime = time.Minute
+	// overtime is how long a download may exceed its bar before it counts as lost, and not only as late.
+	overtime = 3 * time.Minute
 )
 
 // lineRow is the outcome of a cell of the matrix.
