@@ -170,7 +170,7 @@ func (d *download) noteStages(done extract.Result) {
 		d.Note("%s belongs to another unfinished download; see p2pnode downloads ls", path)
 	}
 	if _, gone := os.Lstat(d.link.Path); gone == nil {
-		d.Note("the received data is in %s; repeat the command to resume, or delete that folder", d.link.Path)
+		d.Note("the finished blocks are in %s; repeat the command to resume, or delete that folder", d.link.Path)
 	} else if d.link.Path != "" {
 		d.link.forget()
 	}
