@@ -177,7 +177,9 @@ func (c *Client) BrowserTicket(ctx context.Context, ticket string) (BrowserTicke
 
 // OpenTicket registers a ticket with the node and describes its content, which Get can then fetch by CID.
 func (c *Client) OpenTicket(ctx context.Context, ticket string) (Share, error) {
-	return post[Share](ctx, c, "tickets/open", url.Values{"ticket": {ticket}})
+	query := url.Values{"ticket": {ticket}}
+	c.ticket.Store(&query)
+	return post[Share](ctx, c, routeOpenTicket, query)
 }
 
 func (s *server) addRoutes(ctx context.Context, r *request, portMapping bool) (any, error) {

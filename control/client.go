@@ -71,9 +71,6 @@ func (c *Client) do(ctx context.Context, method, route string, query url.Values,
 	if t := c.transferOf(ctx, method, route, query); t != nil && body == nil {
 		return t.data(ctx)
 	}
-	if route == routeOpenTicket {
-		c.ticket.Store(&query)
-	}
 	return c.send(ctx, method, route, query, body, contentType)
 }
 

@@ -23,7 +23,7 @@ const daemonPause = 250 * time.Millisecond
 // isTransfer reports whether a route takes the parameters wait and resumed, and may be repeated.
 func isTransfer(route string) bool {
 	switch route {
-	case "get", "cat", "car/export", "pin/add", "pin/update", "doc/open", "progress", routeAssemble:
+	case "get", "cat", "car/export", "pin/add", "pin/update", "doc/open", "progress", routeAssemble, routeOpenTicket:
 		return true
 	}
 	return false
@@ -103,7 +103,7 @@ func (t *transfer) resend(ctx context.Context, why error) (*http.Response, error
 // reopenTicket hands the last ticket to a daemon that was restarted, which has forgotten how to reach its issuer.
 func (c *Client) reopenTicket(ctx context.Context) error {
 	if query := c.ticket.Load(); query != nil {
-		return c.command(ctx, routeOpenTicket, *query)
+		return c.command(redial.WithPatience(ctx, redial.Patience{}), routeOpenTicket, *query)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func (s *server) eventsUpTo(limit int64, f handler) http.HandlerFunc {
 		r.addForm(w, req, limit)
 		ctx, cancel := r.deadline(req.Context())
 		defer cancel()
-		// Only the Join of a document notifies, from the handler's goroutine. A client that is gone has cancelled ctx.
+		// Only the Join of a document and the opening of a live ticket notify, from the handler's goroutine. A client that is gone has cancelled ctx.
 		ctx = r.patience(ctx, func(s redial.State) { _ = r.out.progress(Progress{Phase: string(s)}) })
 		s.resolveRef(ctx, r.params)
 		result, err := f(ctx, r)

@@ -248,6 +248,11 @@ func Unanswered(err error) bool {
 	return silent && !Gone(err)
 }
 
+// RelayUnanswered reports whether a dial through a relay has timed out. A relay that lacks the peer says so.
+func RelayUnanswered(err error) bool {
+	return anyAddr(err, func(t swarm.TransportError) bool { return maddr.IsRelayed(t.Address) && Unanswered(t.Cause) })
+}
+
 // anyAddr reports whether one of the failed addresses that a dial's error lists matches.
 func anyAddr(err error, matches func(swarm.TransportError) bool) bool {
 	return slices.ContainsFunc(dials(err), func(d *swarm.DialError) bool { return slices.ContainsFunc(d.DialErrors, matches) })

@@ -223,6 +223,25 @@ func TestFirstContactOutlastsOutage(t *testing.T) {
 	}
 }
 
+func TestLiveTicketOutlastsOutage(t *testing.T) {
+	for length, wantErr := range map[time.Duration]error{45 * time.Second: nil, time.Hour: node.ErrNoVersion} {
+		inPair(t, length.String(), func(p pair) {
+			var ticket string
+			o := node.AddOptions{Share: &node.ShareOptions{Live: "notes"}, Ticket: func(text string) { ticket = text }}
+			must.Get(p.sender.Node().Add(p.Context(), strings.NewReader("one"), o))
+			heal := outages()["sender offline"](p)
+			time.Sleep(2 * time.Minute) // until its connections have ended
+			defer time.AfterFunc(length, heal).Stop()
+
+			ctx, cancel := context.WithTimeout(node.WithWait(p.Context(), time.Hour), 2*time.Minute)
+			defer cancel()
+			if _, err := p.receiver.Node().OpenTicket(ctx, ticket); !errors.Is(err, wantErr) {
+				p.Errorf("got %v, want %v", err, wantErr)
+			}
+		})
+	}
+}
+
 func TestPinOutlastsOutage(t *testing.T) {
 	inPair(t, "restart", func(p pair) {
 		root, _ := p.offer(nil)

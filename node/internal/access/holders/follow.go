@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
@@ -91,7 +92,7 @@ func (h *Holders) Newest(ctx context.Context, given ticket.Ticket) (Version, err
 	scope := newHeldTicket(given, time.Time{}).scope
 	t, _, err := h.current(scope)
 	if err == nil && !t.issued {
-		err = h.catchUp(ctx, t)
+		err = h.awaitHead(ctx, t)
 	}
 	t, _, ended := h.current(scope)
 	if err := cmp.Or(ended, ctx.Err(), err); err != nil {
@@ -100,7 +101,43 @@ func (h *Holders) Newest(ctx context.Context, given ticket.Ticket) (Version, err
 	return h.version(ctx, t), nil
 }
 
-// catchUp asks the issuer for its head, and the other holders if the issuer is slow or away.
+// awaitHead is catchUp for a caller that may have patience. It then tries a silent issuer for as long as a fetch does.
+func (h *Holders) awaitHead(ctx context.Context, t *heldTicket) error {
+	began, patience := time.Now(), redial.PatienceOf(ctx)
+	var contactTime time.Duration
+	err := h.catchUp(ctx, t)
+	for err != nil {
+		contactTime = max(contactTime, h.contactTimeAfter(t, err))
+		isOver := patience.Resumed || time.Since(began) >= min(contactTime, patience.Limit)
+		if isOver || dialerr.Gone(err) || h.validTicket(t.scope) == nil || !backoff.Sleep(ctx, redial.Pause) {
+			return fmt.Errorf("%w: %v", ErrNoVersion, err)
+		}
+
+		patience.Tell(redial.PeerSilent)
+		done := redial.Await(h.net.Host, t.Peer)
+		err = h.catchUp(ctx, t)
+		done()
+	}
+
+	if contactTime > 0 {
+		patience.Tell(redial.Moving)
+	}
+	return nil
+}
+
+// contactTimeAfter returns how long an issuer is worth trying after a failure, which is 0 unless a bad line explains it.
+func (h *Holders) contactTimeAfter(t *heldTicket, err error) time.Duration {
+	switch {
+	case dialerr.Of(err) == dialerr.Stalled:
+		return slowContactTime
+	case isRelayMute(t, err), dialerr.Unanswered(err) && !redial.BehindNAT(h.net.Host, t.Peer):
+		return silentContactTime
+	}
+	return 0
+}
+
+// catchUp asks the issuer for its head, and the other holders if the issuer is slow or away. If none answers, it returns
+// the issuer's error.
 func (h *Holders) catchUp(ctx context.Context, t *heldTicket) error {
 	// settle ends all remaining requests, once there is an answer or the ticket is no longer valid.
 	ctx, settle := context.WithCancel(ctx)
@@ -137,10 +174,10 @@ func (h *Holders) catchUp(ctx context.Context, t *heldTicket) error {
 	}
 
 	<-asked
-	if issuerErr != nil && !answered.Load() {
-		return fmt.Errorf("%w: %v", ErrNoVersion, issuerErr)
+	if answered.Load() {
+		return nil
 	}
-	return nil
+	return issuerErr
 }
 
 // askIssuer asks the issuer for its head, and again after a quick failure. Over TCP, a dial that collides with the

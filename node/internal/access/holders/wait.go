@@ -61,6 +61,7 @@ type wait struct {
 	begun      atomic.Bool   // a block has arrived, or the ticket's issuer was ready to send one
 	unpunched  atomic.Bool   // a series of hole punches with a provider has failed
 	answered   atomic.Bool   // the issuer has begun a handshake, or was connected after usualContactTime
+	relayMute  atomic.Bool   // isRelayMute has held for some attempt
 	waiting    atomic.Bool   // see redial.PeerAway
 	gets       atomic.Int32  // running calls of get
 	parked     atomic.Int32  // of these, those that the exchange has given up
@@ -215,16 +216,29 @@ func (w *wait) issuerIsSlow(missing *exchange.NotFoundError) bool {
 	if dialerr.Of(err) == dialerr.Stalled {
 		w.answered.Store(true)
 	}
+	if isRelayMute(w.session.ticket, err) {
+		w.relayMute.Store(true)
+	}
 	switch {
 	case dialerr.Gone(err):
 		return false
 	case w.answered.Load(), c != nil && c.slow.Load():
 		return true
-	case age >= silentContactTime, redial.BehindNAT(w.h.net.Host, w.issuer()):
+	case age >= silentContactTime, !w.mayBeCutOff():
 		return false
 	default:
 		return isRetry || dialerr.Unanswered(err)
 	}
+}
+
+// mayBeCutOff reports whether an outage would explain the issuer's silence as well as its router does.
+func (w *wait) mayBeCutOff() bool {
+	return w.relayMute.Load() || !redial.BehindNAT(w.h.net.Host, w.issuer())
+}
+
+// isRelayMute reports whether a dial has had no answer from a relay that the issuer has named. Strangers' relays are often gone.
+func isRelayMute(t *heldTicket, dialErr error) bool {
+	return !t.Internet && dialerr.RelayUnanswered(dialErr)
 }
 
 // awaitsFirstAnswer reports whether the fetch is held up by an issuer that has not connected in the usual time, and
@@ -234,7 +248,7 @@ func (w *wait) awaitsFirstAnswer() bool {
 	if issuer.ID == "" || w.begun.Load() || time.Since(w.created) < usualContactTime {
 		return false
 	}
-	return !w.h.connected(issuer.ID) && !redial.BehindNAT(w.h.net.Host, issuer)
+	return !w.h.connected(issuer.ID) && w.mayBeCutOff()
 }
 
 // wasReachable reports whether a peer could be asked throughout an attempt.

@@ -18,6 +18,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
@@ -62,7 +63,7 @@ type Planner struct {
 // NewPlanner returns a Planner for a host that starts now.
 func NewPlanner(o Options) *Planner { return &Planner{o: o, began: time.Now()} }
 
-// addTime is how long a named relay or the router gets to answer.
+// addTime is how long a named relay or the router gets to answer. A relay that has answered gets as long as its path needs.
 const addTime = 10 * time.Second
 
 // Add makes a reservation with each relay, and starts port mapping if asked. A router that maps no port is no error,
@@ -74,7 +75,7 @@ func (p *Planner) Add(ctx context.Context, relays []peer.AddrInfo, portMapping b
 	errs := make([]error, len(relays))
 	var all sync.WaitGroup
 	for i, relay := range relays {
-		all.Go(func() { errs[i] = p.via(limited, relay) })
+		all.Go(func() { errs[i] = p.via(ctx, relay) })
 	}
 	if portMapping {
 		p.mapPorts(limited)
@@ -90,7 +91,12 @@ func (p *Planner) Add(ctx context.Context, relays []peer.AddrInfo, portMapping b
 }
 
 func (p *Planner) via(ctx context.Context, relay peer.AddrInfo) error {
+	began := time.Now()
+	ctx, cancel := redial.Within(ctx, p.o.Host, relay.ID, addTime)
+	defer cancel()
+
 	err := p.o.Relays.Via(ctx, relay)
+	isDialError := errors.As(err, new(*swarm.DialError))
 	switch {
 	case err == nil:
 		return nil
@@ -100,9 +106,10 @@ func (p *Planner) via(ctx context.Context, relay peer.AddrInfo) error {
 		return fmt.Errorf("%w: run p2pnode daemon --relay on that machine", err)
 	case errors.Is(err, nat.ErrOff):
 		return fmt.Errorf("%w: run p2pnode config set nat_traversal true and restart the node", err)
-	case ctx.Err() != nil:
-		return fmt.Errorf("reserve at relay %s: no response within %s; check that it is running, and its address with p2pnode id there", relay.ID, addTime)
-	case errors.As(err, new(*swarm.DialError)):
+	case ctx.Err() != nil, !isDialError && errors.Is(err, context.DeadlineExceeded):
+		waited := time.Since(began).Round(time.Second)
+		return fmt.Errorf("reserve at relay %s: no response within %s; check that it is running, and its address with p2pnode id there", relay.ID, waited)
+	case isDialError:
 		return fmt.Errorf("reserve at relay %s: the relay %s; check its address with p2pnode id there", relay.ID, dialerr.Of(err).Words())
 	}
 	return err

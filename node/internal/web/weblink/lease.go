@@ -18,6 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/web/site"
@@ -138,9 +139,9 @@ func (s *Sender) datesAt(host peer.ID) map[string]int64 {
 // send is called with turn held.
 func (s *Sender) send(ctx context.Context, l *lease, addr string) (origin string, err error) {
 	if !redial.Connected(s.o.Host, l.host) {
-		dial, cancel := context.WithTimeout(ctx, streamTime)
+		dial, cancel := redial.Within(ctx, s.o.Host, l.host, streamTime)
 		defer cancel()
-		err = s.o.Connect(dial, addr)
+		err = netpath.Err(dial, s.o.Connect(dial, addr))
 	}
 	l.addr, l.conns = addr, s.o.Host.Network().ConnsToPeer(l.host)
 	l.sent, _ = s.ticketsAt(l.host)
@@ -172,7 +173,7 @@ func (s *Sender) setOrigin(host peer.ID, origin string) {
 }
 
 func (s *Sender) ask(ctx context.Context, l *lease) (origin string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, streamTime)
+	ctx, cancel := context.WithTimeout(ctx, netpath.Of(s.o.Host, l.host).Timeout(streamTime))
 	defer cancel()
 	stream, err := s.o.Host.NewStream(ctx, l.host, leaseProtocol)
 	if err != nil {

@@ -159,8 +159,9 @@ func daemonFor(ctx context.Context, dir string, t ticket.Ticket) (*Backend, erro
 		return nil, err
 	}
 
-	// The daemon itself says whether it can use the ticket: CodeConfig means that it is in another network.
-	_, err = c.OpenTicket(ctx, t.String())
+	// The daemon itself says whether it can use the ticket: CodeConfig means that it is in another network. That needs no
+	// answer of the publisher.
+	_, err = c.OpenTicket(node.WithWait(ctx, 0), t.String())
 	if e := control.Explain(err); e != nil && !(t.Live && e.Code == control.CodeNotFound) { // a follower waits for its publisher
 		if e.Code == control.CodeConfig {
 			err = nil
