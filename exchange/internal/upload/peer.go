@@ -35,8 +35,10 @@ type Peer struct {
 	queued      int64    // bytes in all queues
 	replies     []*Reply // oldest first
 	pipeline    pipeline
-	extraSlices int // see awaitsSlices
-	lastTurn    time.Time
+	extraSlices int       // see awaitsSlices
+	lastTurn    time.Time // when it was last served
+	turnEndedAt time.Time
+	turnSize    int  // bytes since then
 	acked       bool // it has acknowledged a reply
 	lostInRow   int  // replies
 
@@ -108,3 +110,5 @@ func (p *Peer) wantsLittle() bool {
 
 // Earn records that the peer has sent us new bytes, for which its turns come sooner for a while.
 func (p *Peer) Earn(now time.Time) { p.givesUntil = now.Add(unsharedTime) }
+
+func (p *Peer) endTurn(now time.Time) { p.turnEndedAt, p.turnSize = now, 0 }

@@ -176,6 +176,7 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 	}
 	if q.Len() == 0 {
 		p.lastTurn = s.now
+		p.endTurn(s.now)
 		return nil, elsewhere
 	}
 
@@ -185,6 +186,7 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 	} else {
 		r = s.beginLeaves(q)
 	}
+	s.spendTurn(p, r)
 
 	travels := r.size
 	for _, offset := range r.offsets {

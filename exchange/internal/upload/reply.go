@@ -66,7 +66,10 @@ func (r *Reply) Offsets() []int { return r.offsets }
 func (r *Reply) Slice() (_ Slice, ok bool) { return r.slice, r.slice.End > 0 }
 
 // BeginNodes returns a reply for the nodes of a DAG, which wait for no turn.
-func (s *Scheduler) BeginNodes(q *Queue) *Reply { return s.begin(q, nil, 0) }
+func (s *Scheduler) BeginNodes(q *Queue) *Reply {
+	q.peer.endTurn(s.now)
+	return s.begin(q, nil, 0)
+}
 
 func (s *Scheduler) begin(q *Queue, leaves []int, size int) *Reply {
 	p := q.peer

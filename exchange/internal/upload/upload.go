@@ -140,11 +140,23 @@ func (s *Scheduler) before(a, b *Peer) bool {
 
 // claim returns a peer's claim to the next turn: the seconds since its last, which count more if it gives to us.
 func (s *Scheduler) claim(p *Peer) float64 {
-	waited := s.now.Sub(p.lastTurn).Seconds()
+	waited := s.now.Sub(p.turnEndedAt).Seconds()
 	if s.now.Before(p.givesUntil) {
 		return giverWeight * waited
 	}
 	return waited
+}
+
+// spendTurn charges a reply to its peer's turn, which as a rule ends with it. But beside bitswap peers a turn holds a
+// Quantum of slices. Otherwise no reader would complete a leaf for seconds, and boxo would settle on the seed for all.
+func (s *Scheduler) spendTurn(p *Peer, r *Reply) {
+	usesBitswap := func(o *Peer) bool {
+		return o.protocol == Bitswap && (o.isActive() || s.now.Sub(o.lastTurn) < replyTimeMin)
+	}
+	p.turnSize += r.size
+	if _, isSlice := r.Slice(); !isSlice || p.turnSize >= Quantum || !s.anyBut(p, usesBitswap) {
+		p.endTurn(s.now)
+	}
 }
 
 // mayReply reports whether a reply to the peer may begin now.
