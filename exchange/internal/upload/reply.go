@@ -110,15 +110,16 @@ func (s *Scheduler) expire(r *Reply) {
 		r.stuck = r.size
 		s.stuck += r.size
 	}
+	p.lostInRow++
 
-	// The crowd must not wait for a peer that has fallen silent. Timeouts are usual for newcomers and on a slow uplink.
-	seemsSilent := p.acked && s.uplink.Rate() > 2*replyRateMin
+	// The crowd must not wait for a peer that has fallen silent. One timeout is usual, and more are for newcomers and on a
+	// slow uplink.
+	seemsSilent := p.acked && p.lostInRow >= slicesMin && s.uplink.Rate() > 2*replyRateMin
 	if _, isSlice := r.Slice(); isSlice && seemsSilent {
 		for _, leaf := range r.unacked {
 			s.reclaimFirstCopy(r.queue, leaf)
 		}
 	}
-	p.lostInRow++
 	s.becomeLost(r)
 }
 

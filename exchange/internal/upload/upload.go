@@ -147,14 +147,14 @@ func (s *Scheduler) claim(p *Peer) float64 {
 	return waited
 }
 
-// spendTurn charges a reply to its peer's turn, which as a rule ends with it. But beside bitswap peers a turn holds a
-// Quantum of slices. Otherwise no reader would complete a leaf for seconds, and boxo would settle on the seed for all.
+// spendTurn charges a reply to its peer's turn, which as a rule ends with it. But beside bitswap peers a turn of slices is
+// as large as theirs. Otherwise no reader would complete a leaf for seconds, and boxo would settle on the seed for all.
 func (s *Scheduler) spendTurn(p *Peer, r *Reply) {
 	usesBitswap := func(o *Peer) bool {
 		return o.protocol == Bitswap && (o.isActive() || s.now.Sub(o.lastTurn) < replyTimeMin)
 	}
 	p.turnSize += r.size
-	if _, isSlice := r.Slice(); !isSlice || p.turnSize >= Quantum || !s.anyBut(p, usesBitswap) {
+	if slice, isSlice := r.Slice(); !isSlice || p.turnSize >= max(Quantum, slice.Size) || !s.anyBut(p, usesBitswap) {
 		p.endTurn(s.now)
 	}
 }

@@ -163,3 +163,23 @@ func TestRemedyForLoss(t *testing.T) {
 		t.Errorf("a transfer takes %.1f s with the remedy, and %.1f s without", with, without)
 	}
 }
+
+// Boxo stays with the first peer that has offered a block, so our readers must soon have leaves to offer too.
+func TestBoxoInACrowdUsesOurReaders(t *testing.T) {
+	testbed.Long(t)
+	values := map[string]string{"other": "boxo-pin", "way": "pin", "rtt": "50ms", "uplink": "10mbit", "downlink": "100mbit", "chunk": "262144"}
+
+	// Boxo chooses its peers at random, so the best of three runs counts.
+	var copies []float64
+	for range 3 {
+		r, err := play(t, "flash-crowd", 17, values)
+		if err != nil {
+			t.Fatal(err)
+		}
+		copies = append(copies, r.Measure.Summarize("seed_copies").Max)
+		if slices.Min(copies) <= 2.5 {
+			return
+		}
+	}
+	t.Errorf("the seed has sent %.1f copies, want at most 2.5", copies)
+}
