@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// longRTT is the round trip from which cubic fills a line much sooner than Reno.
-	longRTT = 80 * time.Millisecond
+	// longRTT is the round trip from which cubic fills a line much sooner than Reno. A full line with a shallow queue
+	// looks idle too, and there cubic takes more from a neighbour, so shorter paths stay with Reno.
+	longRTT = 200 * time.Millisecond
 	// A window is watched for lagTrips round trips, in which slow start would multiply it, and at least for lagTimeMin.
 	lagTrips   = 3
 	lagTimeMin = time.Second

@@ -18,6 +18,7 @@ func TestBlocksLeaveQUICOnlyIfItLags(t *testing.T) {
 		{"slow start", 600 * ms, 0, 2, 1, overQUIC},
 		{"a full line", 600 * ms, 100 * ms, 1.01, 1, overQUIC},
 		{"a slow reader", 600 * ms, 0, 1, 0.3, overQUIC},
+		{"a full line with a shallow queue", 80 * ms, 2 * ms, 1.01, 1, overQUIC},
 		{"a short line", 30 * ms, 0, 1, 1, overQUIC},
 	} {
 		main, now := measured(overQUIC, false, 500e3), time.Now()

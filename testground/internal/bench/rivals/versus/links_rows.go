@@ -63,7 +63,8 @@ func (v *versus) overLink(ctx context.Context, l link, path string) error {
 	}
 	var others score.Samples
 	for _, rival := range v.linkRivals() {
-		if !strings.Contains(v.rivals, rival.name) {
+		isReplaced := v.table.paired && rival.name == "kubo" // an older p2pnode gets a run of its own, with -p2pnode
+		if isReplaced || !strings.Contains(v.rivals, rival.name) {
 			continue
 		}
 		if err := v.timeOnLink(ctx, l, setup{}, rival, path, others.Of(rival.name)); err != nil {
