@@ -109,7 +109,7 @@ func TestFetchAndRepair(t *testing.T) {
 			t.Errorf("a stranger's fetch: %v", err)
 		}
 		must.Succeed(t, member.o.Collector.Store().Delete(ctx, f.leaf))
-		if ours, err := member.Repair(ctx, f.leaf); !ours || err != nil || !member.has(f.leaf) {
+		if ours, err := member.Repair(ctx, f.leaf, time.Minute); !ours || err != nil || !member.has(f.leaf) {
 			t.Errorf("repair: %v, %v", ours, err)
 		}
 	})
