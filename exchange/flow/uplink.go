@@ -11,6 +11,13 @@ const (
 	depthMax = 256
 	// rateTime is how long the highest rate is remembered, at least; at most it is twice that.
 	rateTime = 5 * time.Second
+	// A link is underused below lowShare of its rate, and full above fullShare. Between trials the depth of an underused
+	// link grows by one for each round of replies, and that of a full link shrinks depthRounds times more slowly.
+	lowShare    = 0.75
+	fullShare   = 0.9
+	depthRounds = 2
+	// depthDrift caps that growth, unless a trial has proven a greater depth: the rate may have been overestimated.
+	depthDrift = 4
 	// excessMax is how many replies beyond the depth may be unacknowledged. Replies that share the link are all
 	// late together, and with an overestimated rate their number would keep growing.
 	excessMax = 2
@@ -59,6 +66,7 @@ type Uplink struct {
 	rates     [2]float64 // bytes/s: the highest median since rotatedAt, and in the period before
 	rotatedAt time.Time  // when the period of rates[0] began
 	depth     float64    // replies that may share the link
+	proven    float64    // depth that has raised the rate in the last trial
 	trial     trial
 }
 
@@ -140,7 +148,7 @@ func (u *Uplink) sendTime(size int) time.Duration {
 // whether another reply is to follow at once: only then does the link limit the rate.
 func (u *Uplink) Arrived(now time.Time, r *Reply, rtt time.Duration, waiting bool) {
 	u.Lost(now, r)
-	u.measure(now, r, rtt)
+	rate := u.measure(now, r, rtt)
 	// It left the link a round trip ago, but not sooner than it can have been sent: round trips may be
 	// overestimated.
 	gone := min(rtt, max(0, now.Sub(r.begun)-u.sendTime(r.size)))
@@ -149,12 +157,12 @@ func (u *Uplink) Arrived(now time.Time, r *Reply, rtt time.Duration, waiting boo
 		u.queue(o)
 	}
 	u.inTransit = int(min(float64(u.out), u.Rate()*gone.Seconds()))
-	u.adjustDepth(now, waiting && !u.slicing)
+	u.adjustDepth(now, r.size, rate, waiting && !u.slicing)
 }
 
-// measure samples the rate at the arrival of a reply. Acknowledgements arrive unevenly, so a sample
+// measure returns the current rate, or 0 if it cannot be measured. Acknowledgements arrive unevenly, so a sample
 // spans at least the time that sending took, and one shorter than a round trip is dropped.
-func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) {
+func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) (rate float64) {
 	u.arrived += r.size
 	u.last = now
 	if r.begun.After(u.begun) {
@@ -162,7 +170,7 @@ func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) {
 	}
 	span := max(now.Sub(r.last), r.begun.Sub(r.before))
 	if span < max(rtt, sampleMin) && u.Rate() > 0 {
-		return
+		return 0
 	}
 	if r.alone { // the link was idle for a round trip of that time
 		span = max(span-rtt, span/2)
@@ -170,17 +178,18 @@ func (u *Uplink) measure(now time.Time, r *Reply, rtt time.Duration) {
 	if now.Sub(u.rotatedAt) >= rateTime {
 		u.rates, u.rotatedAt = [2]float64{0, u.rates[0]}, now
 	}
-	u.sample(float64(u.arrived-r.arrived) / max(span, time.Millisecond).Seconds())
+	return u.sample(float64(u.arrived-r.arrived) / max(span, time.Millisecond).Seconds())
 }
 
-// sample adds a sample of the rate.
-func (u *Uplink) sample(rate float64) {
+// sample adds a sample of the rate, and returns the median of the latest ones.
+func (u *Uplink) sample(rate float64) (median float64) {
 	u.samples = append(u.samples[max(0, len(u.samples)+1-samplesMax):], rate)
-	median := slices.Sorted(slices.Values(u.samples))[len(u.samples)/2]
+	median = slices.Sorted(slices.Values(u.samples))[len(u.samples)/2]
 	u.rates[0] = max(u.rates[0], median)
 	if len(u.samples) < samplesMax {
 		u.rates[0] = median // too few samples to trust their maximum
 	}
+	return median
 }
 
 // Lost records that a reply will not be acknowledged.
@@ -236,8 +245,8 @@ func (u *Uplink) Ready(now time.Time) time.Time {
 	return at
 }
 
-// adjustDepth begins and judges trials.
-func (u *Uplink) adjustDepth(now time.Time, waiting bool) {
+// adjustDepth runs trials and adapts the depth between them. rate is the current one, or 0 if it was not measured.
+func (u *Uplink) adjustDepth(now time.Time, size int, rate float64, waiting bool) {
 	u.depth = max(u.depth, 1)
 	t := &u.trial
 	switch {
@@ -253,11 +262,21 @@ func (u *Uplink) adjustDepth(now time.Time, waiting bool) {
 		}
 		if u.Rate() < trialGain*t.before {
 			u.abandonTrial(now)
+			u.proven = u.depth
 			return
 		}
 		u.beginTrial(now)
 	case len(u.samples) == samplesMax && !now.Before(t.rest):
 		u.beginTrial(now)
+	case rate > 0:
+		// Between trials the depth drifts. The shares of one round of replies add up to about one.
+		share := float64(size) / float64(u.out+size) // of the bytes in flight
+		switch full := rate / u.Rate(); {
+		case full < lowShare:
+			u.depth = max(u.depth, min(u.depth+share, max(u.proven, depthDrift)))
+		case full > fullShare:
+			u.depth = max(u.depth-share/depthRounds, 1)
+		}
 	}
 }
 
