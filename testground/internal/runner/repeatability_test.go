@@ -46,8 +46,11 @@ func TestTimes(t *testing.T) {
 	c := newConsole(t, ChildCommand)
 	c.do(t, ExitOK, strings.Fields("run flash-crowd -floor machine -peers 10 -set size=100000 -times 3 -jobs 2")...)
 	c.says(t, "3 runs, all identical: hash ")
-	c.do(t, ExitOK, strings.Fields("run gossip -peers 12 -set messages=10 -times 2")...)
+
+	// Each of five peers has all others in its mesh. A dozen would draw their meshes, and be too few to average the draws.
+	c.do(t, ExitOK, strings.Fields("run gossip -peers 5 -set messages=10 -times 2")...)
 	c.says(t, "2 runs, similar: in all ")
+
 	c.do(t, ExitFailed, strings.Fields("run gossip -peers 5 -limit 1s -times 2")...)
 	c.says(t, "run 2: ")
 	if strings.Contains(c.out.String(), "similar") {
