@@ -2,12 +2,8 @@ package upload
 
 import "time"
 
-const (
-	// lossyTime is how long a report of loss holds. The driver repeats it each second.
-	lossyTime = 3 * time.Second
-	// lossProbeTime is how long waiting peers may begin a reply after a path has turned out lossy.
-	lossProbeTime = time.Second
-)
+// lossyTime is how long a report of loss holds. The driver repeats it each second.
+const lossyTime = 3 * time.Second
 
 // NoteLoss records that the path to a peer loses packets without a queue.
 //
@@ -20,7 +16,6 @@ func (s *Scheduler) NoteLoss(p *Peer) {
 		return
 	}
 
-	s.lossFoundAt = s.now
 	for _, r := range p.replies {
 		if r.share != nil {
 			s.uplink.Detach(s.now, r.share)
@@ -33,9 +28,3 @@ func (s *Scheduler) NoteLoss(p *Peer) {
 
 // isLossy reports whether the path to the peer, and not the uplink or the user's limit, sets the pace of its replies.
 func (s *Scheduler) isLossy(p *Peer) bool { return s.now.Before(p.lossyUntil) && !s.o.Pace.Limited() }
-
-// mayBeLossy reports whether the peer gets a reply out of turn, to find out. Loss near the sender affects all paths, but
-// shows only on those that carry something.
-func (s *Scheduler) mayBeLossy(p *Peer) bool {
-	return s.now.Sub(s.lossFoundAt) < lossProbeTime && p.lastTurn.Before(s.lossFoundAt) && !p.IsReceiving() && !s.o.Pace.Limited()
-}

@@ -35,7 +35,7 @@ func TestLossyPathsNeedNoTurns(t *testing.T) {
 	b.wait(200 * time.Millisecond)
 	b.NoteLoss(clients[0].Peer)
 	b.wait(0)
-	b.expectQueued("after loss on one path", clients, 0, 1, 1)
+	b.expectQueued("after loss on one path", clients, 0, 1, 2)
 
 	b.wait(200 * time.Millisecond)
 	b.NoteLoss(clients[1].Peer)

@@ -67,8 +67,6 @@ type Scheduler struct {
 	writing int // bytes of unwritten replies
 	stuck   int // the part of those that has timed out
 
-	lossFoundAt time.Time // when a path last became lossy
-
 	review alarm.Alarm // of the allowances
 }
 
@@ -174,7 +172,7 @@ func (s *Scheduler) mayReply(p *Peer) bool {
 	if p.awaitsSlices() {
 		return false
 	}
-	if s.needsNoTurn(p) || s.mayBeLossy(p) {
+	if s.needsNoTurn(p) {
 		return true
 	}
 	at := s.uplink.Ready(s.now)
