@@ -46,7 +46,7 @@ func (g *group) record(what, unit string, target score.Goal, value float64) {
 	t := &g.v.table
 	i := slices.IndexFunc(t.lives, func(r score.Row) bool { return r.What == what })
 	if i < 0 {
-		i, t.lives = len(t.lives), append(t.lives, score.Row{What: what, Unit: unit, Goal: target, Rival: "syncthing"})
+		i, t.lives = len(t.lives), append(t.lives, score.Row{What: what, Unit: unit, Goal: target})
 	}
 	r := &t.lives[i]
 	if g.name == g.v.ours.name {
@@ -66,8 +66,8 @@ func (v *versus) eachSyncer(ctx context.Context, syncers []syncer, tree string, 
 		}
 		tree = filepath.Join(strings.TrimSpace(root), "src")
 	}
-	for i, s := range syncers {
-		if _, err := exec.LookPath(s.name); i > 0 && err != nil {
+	for _, s := range syncers {
+		if _, err := exec.LookPath(s.binary); err != nil {
 			v.table.note("A column of the live folders is missing: %s is not installed.", s.name)
 			continue
 		}

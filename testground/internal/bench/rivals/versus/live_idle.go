@@ -72,7 +72,7 @@ func (v *versus) liveIdle(ctx context.Context) error {
 
 // safetyScan returns the CPU seconds of p2pnode's full scan at each site. A mount below the folder brings it forward.
 func (g *group) safetyScan(ctx context.Context) ([]float64, error) {
-	if g.name != g.v.ours.name {
+	if g.name == "syncthing" {
 		return make([]float64, len(g.sites)), nil
 	}
 	before := g.cpuSince(nil)
@@ -95,7 +95,7 @@ func (v *versus) liveMany(ctx context.Context) error {
 	if err := writeSmallFiles(tree, liveManyFiles); err != nil {
 		return err
 	}
-	return v.eachSyncer(ctx, []syncer{{name: v.ours.name, start: v.startRunners}}, tree, 2, func(g *group) error {
+	return v.eachSyncer(ctx, []syncer{{name: v.ours.name, binary: v.ours.binary, start: v.startRunners}}, tree, 2, func(g *group) error {
 		g.calm(ctx)
 		peaks := make([]int64, len(g.sites))
 		backoff.Sleep(ctx, settleTime)

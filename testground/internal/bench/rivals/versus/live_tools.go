@@ -57,23 +57,28 @@ func cpuSeconds(pid int) float64 {
 
 // A syncer is a program that keeps folders equal.
 type syncer struct {
-	name  string
-	start func(ctx context.Context, sites []*site) error
-	pull  func(ctx context.Context, from, to *site) error // nil if it notices changes by itself
+	name   string
+	binary string
+	start  func(ctx context.Context, sites []*site) error
+	pull   func(ctx context.Context, from, to *site) error // nil if it notices changes by itself
 }
 
 func (v *versus) syncers() []syncer {
-	return []syncer{{"p2pnode", v.startFollowers, nil}, {"syncthing", startSyncthing, nil}, {"rsync", startRsync, pullRsync}}
+	ours := syncer{v.ours.name, v.ours.binary, v.ours.startFollowers, nil}
+	if v.table.paired {
+		return []syncer{ours, {v.kubo.name, v.kubo.binary, v.kubo.startFollowers, nil}}
+	}
+	return []syncer{ours, {"syncthing", "syncthing", startSyncthing, nil}, {"rsync", "rsync", startRsync, pullRsync}}
 }
 
-func (v *versus) startFollowers(ctx context.Context, sites []*site) error {
-	if err := sites[0].start(ctx, v.ours.binary, "share", "--live", "folder"); err != nil {
+func (build side) startFollowers(ctx context.Context, sites []*site) error {
+	if err := sites[0].start(ctx, build.binary, "share", "--live", "folder"); err != nil {
 		return err
 	}
 	text, err := sites[0].process.Await(ctx, func(line string) bool { return strings.HasPrefix(line, string(ticket.File)) })
 	for _, s := range sites[1:] {
 		if err == nil {
-			err = s.start(ctx, v.ours.binary, "follow", text, "folder")
+			err = s.start(ctx, build.binary, "follow", text, "folder")
 		}
 	}
 	return err

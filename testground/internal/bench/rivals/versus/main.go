@@ -107,7 +107,7 @@ func run(ctx context.Context, args []string) error {
 	ourBinary := flags.String("p2pnode", "", "p2pnode binary (default: build it)")
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
 	flags.StringVar(&v.croc, "croc", "", "croc binary (default: build it)")
-	before := flags.String("before", "", "an older p2pnode `binary` that takes Kubo's and croc's place")
+	before := flags.String("before", "", "an older p2pnode `binary` that takes the place of Kubo, croc and Syncthing")
 	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,links,lines,neighbour,paths,crowd,live,livecrowd,liveidle,livemany,gateway,rpc,memory,provide (default: all)")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	scale := flags.Bool("scale", false, "also send a file of ten times the size")

@@ -50,27 +50,25 @@ func (t *table) note(format string, args ...any) {
 }
 
 func (t *table) markdown(heading string) string {
-	rival, sender := "Kubo", "croc"
+	rival, sender, watcher := "Kubo", "croc", "Syncthing"
 	if t.paired {
-		rival, sender = "before", "before"
+		rival, sender, watcher = "before", "before", "before"
 	}
 	kubo := report.NewTable("Measurement", "Unit", "p2pnode", rival+", usual way", rival+", best way", "p2pnode ÷ "+rival, "Goal", "Baseline", "")
 	for _, r := range t.rows {
-		if t.paired && r.Goal.IsRatio() {
-			r.Goal = score.Goal{}
-		}
+		r.Goal = t.goalOf(r)
 		kubo.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of(usualWay).String(), r.Others.Of(bestWay).String(), r.Ratio(), r.Goal.String(), baselineCell(r), r.Verdict())
 	}
 	croc := report.NewTable("Measurement", "Unit", "p2pnode", sender, "p2pnode ÷ "+sender, "Goal", "")
 	for _, r := range t.sends {
-		if t.paired && r.Goal.IsRatio() {
-			r.Goal = score.Goal{}
-		}
+		r.Goal = t.goalOf(r)
 		croc.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of(usualWay).String(), r.Ratio(), r.Goal.String(), r.Verdict())
 	}
-	live := report.NewTable("Live folder", "Unit", "p2pnode", "Syncthing", "rsync", "p2pnode ÷ Syncthing", "Goal", "")
+	live := report.NewTable("Live folder", "Unit", "p2pnode", watcher, "rsync", "p2pnode ÷ "+watcher, "Goal", "")
 	for _, r := range t.lives {
-		live.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of("syncthing").String(), r.Others.Of("rsync").String(), r.Ratio(), r.Goal.String(), r.Verdict())
+		r.Goal = t.goalOf(r)
+		r.Rival = strings.ToLower(watcher)
+		live.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of(r.Rival).String(), r.Others.Of("rsync").String(), r.Ratio(), r.Goal.String(), r.Verdict())
 	}
 	links := report.NewTable("Link", "Unit", "p2pnode", "TCP with BBR", "croc", "Syncthing", rival, "p2pnode ÷ croc", "Goal", "")
 	for _, r := range t.links {
@@ -100,6 +98,14 @@ func (t *table) markdown(heading string) string {
 		legend += "\n- " + strings.Join(t.notes, "\n- ") + "\n"
 	}
 	return heading + kubo.String() + croc.String() + live.String() + links.String() + crowds.String() + lines.String() + gateway.String() + legend
+}
+
+// goalOf returns a row's goal. A ratio to a rival is no goal beside an older build.
+func (t *table) goalOf(r score.Row) score.Goal {
+	if t.paired && r.Goal.IsRatio() {
+		return score.Goal{}
+	}
+	return r.Goal
 }
 
 func baselineCell(r score.Row) string {
