@@ -85,6 +85,7 @@ func (t *table) markdown(heading string) string {
 	}
 	gateway := report.NewTable("Gateway, requests/s", "p2pnode", rival, "nginx", "p2pnode ÷ "+rival, "p2pnode ÷ nginx", "Goal", "")
 	for _, r := range t.serves {
+		r.Goal = t.goalOf(r)
 		byKubo, byNginx := r, r
 		byKubo.Rival, byNginx.Rival = usualWay, nginxName
 		goal := r.Goal.String()
