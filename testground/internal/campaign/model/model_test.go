@@ -100,6 +100,7 @@ func TestStories(t *testing.T) {
 		{"a keeper is killed during a transfer", "owner keeper-kill"},
 		{"one of two keepers is down", "owner keeper-down"},
 		{"a read outlasts its connection", "owner attachment-drop"},
+		{"a crowd outlasts a collection, an outage and a kill", "owner crowd"},
 		{"attachments are fetched unasked", "owner attachment-fetch-all"},
 		{"two ended tickets hide no public file", "owner share 1; holder get 1; owner add 1; owner restart; owner withdraw 1; owner archive; owner share 0; owner share-briefly 1; holder get 1; owner recover-tar; holder get-dead 0; holder pin 1"},
 		{"a web link lives as long as its ticket", "owner share-web 9; holder visit 9; owner backup; owner recover; owner kill; holder gc; holder visit 9; owner withdraw 9; owner restore; holder visit 9"},

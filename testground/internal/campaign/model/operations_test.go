@@ -53,6 +53,7 @@ func operations() []operation {
 		{"get-foreign", 2, receiver, foreign, getForeign},
 		{"interrupt", 2, receiver, fetchable, interrupt(cancelled)},
 		{"interrupt-kill", 1, receiver, fetchable, interrupt(killed)},
+		{"crowd", 1, issuer, nil, disturbCrowd},
 
 		{"edit", 4, both, nil, edit},
 		{"paste", 1, both, nil, paste},
