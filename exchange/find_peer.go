@@ -10,14 +10,14 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/p2pnode/p2pnode/exchange/swap"
 )
 
 // A provider record outlives its provider's addresses by a day or two. So a provider that cannot be dialled is looked
 // up by its ID. The holders of a ticket are not: a router must not learn of them.
 
 const (
-	// relocateTime is as long as swap waits for another provider.
-	relocateTime = 7 * time.Second
 	// relocatePause is the minimum time between two lookups of one provider.
 	relocatePause = time.Minute
 	// relocationsMax is how many providers are looked up at a time, and publicProvidersMax how many are remembered.
@@ -77,7 +77,7 @@ func (x *Exchange) relocate(ctx context.Context, p peer.ID) bool {
 	}
 	defer x.publicProviders.end()
 	tried := x.host.Peerstore().Addrs(p)
-	lookup, cancel := context.WithTimeout(ctx, relocateTime)
+	lookup, cancel := context.WithTimeout(ctx, swap.UndialableTime)
 	defer cancel()
 	for info, err := range x.o.Public.FindPeer(lookup, p) {
 		fresh := slices.DeleteFunc(slices.Clone(info.Addrs), func(a ma.Multiaddr) bool { return ma.Contains(tried, a) })

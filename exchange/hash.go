@@ -134,7 +134,7 @@ func (k *wantedHashes) has(p cid.Prefix) bool {
 
 // add records the hash functions of outgoing wants.
 func (k *wantedHashes) add(entries []swap.Entry) {
-	until := time.Now().Add(expectTime)
+	until := time.Now().Add(swap.RecentTime)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, e := range entries {

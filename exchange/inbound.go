@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
@@ -29,7 +30,7 @@ import (
 type inbound struct {
 	streams int                 // open; guarded by Exchange.mu
 	readers *semaphore.Weighted // slots for streams
-	bodies  *semaphore.Weighted // slots for messages
+	bodies  *semaphore.Weighted // slots for messages of over smallMax
 	entries *rate.Limiter       // of bitswap
 	leaves  *rate.Limiter       // of the leaves that frames name; see leavesOf
 	account missAccount         // of misses in both protocols
@@ -117,7 +118,7 @@ func (x *Exchange) enterStream(p peer.ID) *inbound {
 	in := x.inbound[p]
 	if in == nil {
 		in = &inbound{
-			readers: semaphore.NewWeighted(readersMax), bodies: semaphore.NewWeighted(bodiesMax),
+			readers: semaphore.NewWeighted(readersMax), bodies: semaphore.NewWeighted(upload.PathDepthMax),
 			entries: rate.NewLimiter(entryRateMax, entryBurst), leaves: rate.NewLimiter(leafRateMax, leafBurst),
 			unfinished: make(map[*inStream]time.Time),
 		}

@@ -16,7 +16,6 @@ const (
 	readersMax = 32
 	streamsMax = 1024 // inbound streams of a peer that may be open
 	turnTime   = time.Minute
-	bodiesMax  = 8        // large inbound messages of a peer that may be read at a time
 	smallMax   = 16 << 10 // bytes up to which a message is not large
 	hashersMin = 2        // hashing goroutines, however few cores there are
 	hashersMax = 8        // hashing goroutines, however many cores there are
@@ -46,10 +45,6 @@ const (
 	controlSize = 64 << 10
 	// rejoinDelay is how long a member is left alone after its control stream broke.
 	rejoinDelay = time.Second
-
-	// expectTime is how long after a want its block is still worth hashing. Package swap needs the CID to tell a
-	// late block from junk.
-	expectTime = 10 * time.Minute
 
 	dialTime  = 15 * time.Second
 	findTime  = 45 * time.Second // for one search for providers

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 	"github.com/p2pnode/p2pnode/exchange/swap"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -75,7 +76,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 		delete(d.resting, p)
 	} else {
 		if d.remotes[p] == nil {
-			d.remotes[p] = x.newRemote(p, protocols, dataStreamsMax)
+			d.remotes[p] = x.newRemote(p, protocols, upload.DepthMax)
 		}
 		e := swap.PeerUp{Peer: p, RTT: x.firstRTT(p), Near: x.allConns(p, x.isNear)}
 		e.Caps = swap.Caps{BlocksOnly: version != wire.Protocol120, AsksOnce: x.asksOnce(p)}

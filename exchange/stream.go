@@ -24,12 +24,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
-// dataStreamsMax is how many streams carry blocks to a bitswap peer. On a long path one is
-// not enough: yamux loses half of a stream's window as it grows (the credit that
-// was due is left out of the update that announces the growth), so that the
-// sender stands still for a round trip after each window.
-const dataStreamsMax = 4
-
 // idleStreamsMax limits the streams that wait on connections which are no longer chosen. Each takes one of the
 // peer's readersMax slots.
 const idleStreamsMax = 12

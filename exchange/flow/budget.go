@@ -9,8 +9,9 @@ const (
 	// budgetGain is the budget as a multiple of the measured rate, which can therefore triple in a round trip. With two,
 	// connections in slow start leave the link idle.
 	budgetGain = 3
-	// budgetSlack is added to each round trip, for the receiver's work and its acknowledgement's queue.
-	budgetSlack = 50 * time.Millisecond
+	// SliceDelayMin is the time that even an idle peer takes for a slice, beyond its round trip: for its work, and in
+	// the queue of its answer.
+	SliceDelayMin = 50 * time.Millisecond
 )
 
 // BeginSlice is Begin for a slice of a leaf. The budget decides on the next reply.
@@ -26,13 +27,13 @@ func (u *Uplink) withinBudget() bool {
 	claimed := 0.0
 	for _, r := range u.inFlight {
 		if !r.detached { // on average, half of a reply has left
-			claimed += float64(r.size) / (r.rtt + budgetSlack + u.sendTime(r.size)/2).Seconds()
+			claimed += float64(r.size) / (r.rtt + SliceDelayMin + u.sendTime(r.size)/2).Seconds()
 		}
 	}
 
 	rate := u.Rate()
 	if u.arrived < overlapMax { // the first samples measure slow start
-		rate = max(rate, rateUnknown/2)
+		rate = max(rate, RateUnknown/2)
 	}
 	return claimed < budgetGain*rate
 }

@@ -110,7 +110,7 @@ func (w *Window) RoundTrip(d time.Duration) {
 // Finish estimates how long out bytes will take to arrive.
 func (w *Window) Finish(out int) time.Duration {
 	rate := w.Rate
-	rate = cmp.Or(rate, rateUnknown)
+	rate = cmp.Or(rate, RateUnknown)
 	return w.RTT + time.Duration(float64(out)/rate*float64(time.Second))
 }
 
@@ -124,5 +124,5 @@ func (w *Window) Fits(n, size int) bool {
 	return n < least || size < w.Size
 }
 
-// rateUnknown is the rate assumed for a peer before it was measured, in bytes/s.
-const rateUnknown = 1 << 20
+// RateUnknown is the rate assumed for a peer or an uplink before it was measured, in bytes/s.
+const RateUnknown = 1 << 20

@@ -102,7 +102,7 @@ func (m *Machine) found(e Found) {
 	for w := range m.searching(lk.wants) {
 		w.search.lookingUp = false
 		w.search.lookups++
-		if e.Err != nil && m.now.Sub(w.search.began) >= undialableTime {
+		if e.Err != nil && m.now.Sub(w.search.began) >= UndialableTime {
 			w.search.lookups = lookupsMax // the lookup has waited for a peer to ask, and found none
 		}
 		w.search.nextLookup = m.now.Add(source.Jitter(m.rng, lookupPause<<(w.search.lookups-1)))

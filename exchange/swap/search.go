@@ -22,14 +22,12 @@ const (
 	sparesMax = 3
 	// graceTime is how long a want survives after the last peer that might have answered: another may still connect.
 	graceTime = 2 * time.Second
-	// silenceMax is how long a want waits for silent peers that should have it, counted from its
-	// session's last block: until then they may just be busy. It covers at least five probes.
-	silenceMax = 35 * time.Second
-	// silenceTotalMax bounds that wait, however many new peers promise the block.
-	silenceTotalMax = 2 * silenceMax
-	// undialableTime is how long a want waits for another provider when none so far could be
-	// reached. A lookup that meets many dead peers ends much later.
-	undialableTime = 7 * time.Second
+	// A want waits for silent peers that should have it for source.PromiseTime, counted from its session's last block.
+	// That covers at least five probes. silenceTotalMax bounds the wait, however many new peers promise the block.
+	silenceTotalMax = 2 * source.PromiseTime
+	// UndialableTime is how long a want waits for another provider when none so far could be reached. A lookup that meets
+	// many dead peers ends much later. The driver seeks a provider's new address for as long.
+	UndialableTime = 7 * time.Second
 )
 
 // search is the provider search of a want. It asks connected peers in growing groups, and starts
@@ -163,7 +161,7 @@ func (m *Machine) awaitsComing(w *want) bool {
 	switch {
 	case ps.coming:
 		ps.lastExpectedAt = m.now
-	case was && w.assignee == nil && m.now.Sub(ps.began) >= undialableTime:
+	case was && w.assignee == nil && m.now.Sub(ps.began) >= UndialableTime:
 		ps.began, ps.lookups = m.now, 0
 	}
 	return ps.coming
@@ -242,7 +240,7 @@ func (m *Machine) unasked(w *want) []*remote {
 }
 
 // expectsAnswer reports whether a peer may still answer, or is busy with other wants. A stalled peer counts again
-// only once it has answered something. If probing it counted, the pauses between probes would add to silenceMax.
+// only once it has answered something. If probing it counted, the pauses between probes would add to source.PromiseTime.
 func (w *want) expectsAnswer() bool {
 	return slices.ContainsFunc(w.asks, func(a ask) bool {
 		if a.r.src.OnProbation() {
@@ -343,7 +341,7 @@ func (m *Machine) hasUnaskedBusyPeer(w *want) bool {
 // toleratesSilence reports whether silent peers still have time.
 func (m *Machine) toleratesSilence(w *want) bool {
 	ps, lastBlock := w.search, w.lastBlockAt()
-	return m.now.Sub(later(ps.lastExpectedAt, lastBlock)) < silenceMax && m.now.Sub(later(ps.silentSince, lastBlock)) < silenceTotalMax
+	return m.now.Sub(later(ps.lastExpectedAt, lastBlock)) < source.PromiseTime && m.now.Sub(later(ps.silentSince, lastBlock)) < silenceTotalMax
 }
 
 // awaitsProviders reports whether a dial or a lookup is still worth waiting for.
@@ -352,7 +350,7 @@ func (m *Machine) awaitsProviders(w *want) bool {
 	if len(ps.dialing) > 0 {
 		return true
 	}
-	futile := ps.allUndialable() && m.now.Sub(ps.lastFoundAt) >= undialableTime
+	futile := ps.allUndialable() && m.now.Sub(ps.lastFoundAt) >= UndialableTime
 	return !futile && (ps.lookingUp || m.mayLookUp(w))
 }
 

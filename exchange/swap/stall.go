@@ -13,7 +13,7 @@ import (
 // the peer is fine.
 const probeWants = 3
 
-// policy returns the timeouts for a peer. The longest backoff is well below silenceMax, so a peer
+// policy returns the timeouts for a peer. The longest backoff is well below source.PromiseTime, so a peer
 // that comes back is noticed before its wants fail.
 func policy() source.Policy {
 	return source.Policy{IdleTimeoutMin: time.Second, IdleTrips: 4, BackoffMin: time.Second, BackoffMax: pauseMax}
@@ -175,7 +175,7 @@ func (m *Machine) isOnPath(w *want, r *remote) bool {
 		return late < busyMax
 	}
 	// A muxer hands over only whole frames, so the first bytes of a message show only below it.
-	return r.src.Path.Flowing && r.src.OnProbation() && late < silenceMax
+	return r.src.Path.Flowing && r.src.OnProbation() && late < source.PromiseTime
 }
 
 // lost reports whether the request or its answer may have been lost. A peer without DONT_HAVE

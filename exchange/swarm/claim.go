@@ -59,11 +59,9 @@ func (m *Machine) ExpectsNodes(id uint64) bool {
 // answersInTime reports whether the peer owes the answer to an Open, or nodes, and is not late for its path.
 func (m *Machine) answersInTime(l *link) bool {
 	src := &l.r.src
-	return l.owesAnswer() && !src.IsStalled() && m.now.Sub(l.mine.activeAt) < src.IdleTimeout()+time.Duration(l.mine.arriving)*nodeByteTime
+	earned := time.Duration(l.mine.arriving) * time.Second / slowLineRate // a reader tries others by CID if nodes trickle
+	return l.owesAnswer() && !src.IsStalled() && m.now.Sub(l.mine.activeAt) < src.IdleTimeout()+earned
 }
-
-// nodeByteTime is the time that a byte of nodes earns its sender. Below that rate, 16 kbit/s, a reader tries others by CID.
-const nodeByteTime = 500 * time.Microsecond
 
 // settle reaches a verdict once the DAG is known, or the peers have had their time to answer.
 func (m *Machine) settle(d *dag) {

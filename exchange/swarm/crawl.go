@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
 
 // This file handles a peer that crawls: it sends bytes, but completes no leaf for crawlTime. It may trickle
@@ -16,13 +18,12 @@ const (
 	crawlTime = 4 * time.Second
 	// crawlTimeCrowd replaces it in a crowd, where a race takes an uplink from others.
 	crawlTimeCrowd = 30 * time.Second
-	// crawlLeftMin is the fewest bytes that a crawling peer is assumed to have left, whatever its frame declares.
-	crawlLeftMin = 16 << 10
 	// crawlsAlone is how many periods a peer may crawl before providers are sought, which burdens a slow line.
 	crawlsAlone = 4
-	// A race in which even the loser has reached truceRate, in bytes/s, points to our own line. The next waits for
-	// truceTime, since each costs a socket's buffer.
-	truceRate = 16_000 / 8
+	// slowLineRate is the least that a slow line delivers, in bytes/s. A peer below it may trickle on purpose.
+	slowLineRate = 16_000 / 8
+	// A race in which even the loser has reached slowLineRate points to our own line. The next waits for truceTime,
+	// since each costs a socket's buffer.
 	truceTime = time.Minute
 )
 
@@ -37,12 +38,13 @@ type crawl struct {
 // crawls reports whether the peer's leaves are worth a race.
 func (l *link) crawls() bool {
 	c := l.r.crawl
-	return len(l.asks) > 0 && c.periods > 0 && (c.rate < truceRate || c.since.After(l.d.fetch.truceUntil))
+	return len(l.asks) > 0 && c.periods > 0 && (c.rate < slowLineRate || c.since.After(l.d.fetch.truceUntil))
 }
 
-// timeFor returns how long the peer needs for size bytes at its crawl.
+// timeFor returns how long the peer needs for size bytes at its crawl. A frame that declares less than any honest
+// part counts as such a part.
 func (c crawl) timeFor(size int) time.Duration {
-	return time.Duration(float64(max(size, crawlLeftMin)) / max(c.rate, 1) * float64(time.Second))
+	return time.Duration(float64(max(size, upload.PartMin)) / max(c.rate, 1) * float64(time.Second))
 }
 
 // measureCrawl counts bytes of an unfinished frame, and reviews the peer's requests at the end of each period.
@@ -78,7 +80,7 @@ func (m *Machine) endRaces(d *dag) {
 			m.closeMine(l)
 			l.mine.outrun, l.mine.reopenAt = true, m.now.Add(refuseTime)
 			l.r.src.Window.Rate = max(1, min(l.r.src.Window.Rate, l.r.crawl.rate))
-			if l.r.crawl.rate >= truceRate {
+			if l.r.crawl.rate >= slowLineRate {
 				d.fetch.truceUntil = m.now.Add(truceTime)
 			}
 			m.seekAgain(d)

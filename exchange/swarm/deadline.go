@@ -17,9 +17,6 @@ import (
 //	overdue  its answer to an Open is late          others are asked as well
 //	cancel   its answer to a Cancel is late         the leaf is asked of another
 const (
-	// walkTimeMax is how long a live peer may leave an Open unanswered or send no nodes: the stream
-	// that carried them may have broken.
-	walkTimeMax = time.Minute
 	// A new peer is doubted if 1/doubtShare of its first leaf has not arrived in doubtFactor times the proven
 	// peers' time for a leaf, and at least doubtMin. No peer is doubted when those need more than doubtUsualMax: on
 	// slow uplinks long queues are normal.
@@ -85,7 +82,7 @@ func (r *remote) untilDeadline(now time.Time) time.Duration {
 
 func (r *remote) untilStall(now time.Time) time.Duration {
 	silence := r.src.IdleTimeout()
-	if r.crawl.rate >= truceRate { // on a line that slow, a loss takes many seconds to repair
+	if r.crawl.rate >= slowLineRate { // on a line that slow, a loss takes many seconds to repair
 		silence += upload.WaitMax
 	}
 
@@ -101,9 +98,10 @@ func (r *remote) untilStall(now time.Time) time.Duration {
 	return left
 }
 
-// untilAbandoned returns how much longer the peer may take for its answer to an Open, or for its next nodes.
+// untilAbandoned returns how much longer the peer may take for its answer to an Open, or for its next nodes. Even
+// a live peer has no more than an outage, since the stream that carried them may have broken.
 func (l *link) untilAbandoned(now time.Time) time.Duration {
-	return walkTimeMax + source.TimeAtRateMin(l.mine.arriving) - now.Sub(l.mine.activeAt)
+	return source.OutageMax + source.TimeAtRateMin(l.mine.arriving) - now.Sub(l.mine.activeAt)
 }
 
 // untilDoubt returns how much longer a new peer has, which is forever if there is no reason for

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
 // This file decides when leaves that no peer offers are handed over to be fetched by CID.
@@ -20,9 +21,6 @@ const (
 	graceTimeMax   = 2 * time.Minute
 	// graceTimeReader is the longest that a reader awaits a leaf that no peer offers.
 	graceTimeReader = 15 * time.Second
-	// chokedMax is how long a peer may choke us before its leaves stop counting. An honest peer unchokes every
-	// requester now and then.
-	chokedMax = 35 * time.Second
 )
 
 // shortage tracks the needed leaves that no peer offers.
@@ -57,7 +55,7 @@ func (m *Machine) watchShortage(d *dag) {
 	}
 	s.active = false
 	if slices.ContainsFunc(d.links, func(l *link) bool { return l.r.grant.isChoked() }) {
-		m.alarms.Set(&s.rescan, m.now.Add(graceTime)) // chokedMax may run out
+		m.alarms.Set(&s.rescan, m.now.Add(graceTime)) // source.PromiseTime may run out
 	} else {
 		m.alarms.Stop(&s.rescan)
 	}
@@ -139,7 +137,7 @@ func (m *Machine) isOffered(d *dag, i int) bool {
 
 // unchokes reports whether the peer accepts requests, or is likely to again.
 func (m *Machine) unchokes(r *remote) bool {
-	return !r.grant.isChoked() || m.now.Sub(r.grant.chokedAt) < chokedMax
+	return !r.grant.isChoked() || m.now.Sub(r.grant.chokedAt) < source.PromiseTime
 }
 
 // expected returns the requested leaves, less those asked of mute peers.
@@ -196,7 +194,7 @@ func (m *Machine) missing(e Missing) {
 	crowd := slices.ContainsFunc(d.links, func(l *link) bool {
 		return l.theirs.state == channelOpen && !l.r.src.IsStalled() && d.fetch.permits(l.r.id)
 	})
-	if crowd && m.now.Sub(s.appearedAt) < chokedMax {
+	if crowd && m.now.Sub(s.appearedAt) < source.PromiseTime {
 		s.handedOver.remove(i)
 		s.active, s.since = true, m.now
 		m.touch(d)

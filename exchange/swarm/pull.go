@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/partial"
 	"github.com/p2pnode/p2pnode/internal/base/midstate"
@@ -16,8 +17,6 @@ import (
 const (
 	// leavesPerReaderMax is the size of a DAG from which whole leaves keep a crowd busy, at less cost.
 	leavesPerReaderMax = 16
-	// sliceDelayMin is the time that even an idle peer is expected to take for a slice, beyond its round trip.
-	sliceDelayMin = 50 * time.Millisecond
 	// delayFade is how many times its own length a peer's delay is remembered. Only a new request shows that it has ended.
 	delayFade = 10
 )
@@ -127,14 +126,14 @@ func (m *Machine) pullDelay(l *link) time.Duration {
 		delay = max(delay, m.now.Sub(r.src.ProgressAt()))
 	}
 
-	delay += sliceDelayMin
+	delay += flow.SliceDelayMin
 	return delay + time.Duration(r.asked)*delay/2
 }
 
 // watchPulls schedules the next reviewPulls, since a late slice causes no event.
 func (m *Machine) watchPulls(f *fetch) {
 	if !f.pullReview.IsSet() {
-		m.alarms.Set(&f.pullReview, m.now.Add(2*sliceDelayMin))
+		m.alarms.Set(&f.pullReview, m.now.Add(2*flow.SliceDelayMin))
 	}
 }
 
@@ -160,7 +159,7 @@ func (m *Machine) reviewPull(from *link, a *ask) {
 
 	// A first slice may need a second round trip, in slow start.
 	pace := max(waited-r.rtt(), a.gap)
-	if pace < 2*sliceDelayMin {
+	if pace < 2*flow.SliceDelayMin {
 		return
 	}
 

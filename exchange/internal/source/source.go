@@ -40,7 +40,7 @@ const (
 	// is ever assumed, in bytes.
 	SizeUnknown = 256 << 10
 	SizeMin     = 64
-	// DepthMin is the pipeline depth that no limit cuts: one block arriving, and one behind it.
+	// DepthMin is the pipeline depth that no limit cuts: one block or slice arriving, and one behind it.
 	DepthMin = 2
 	// SavingMin is the time that moving a request to a faster peer must save.
 	SavingMin = 20 * time.Millisecond
@@ -51,6 +51,9 @@ const (
 	// Providers do not count.
 	GuessesMin = 8
 	GuessesMax = 64
+	// PromiseTime is how long a peer that has announced a block may be too busy to send it. After that its
+	// announcement stops counting, even if it has choked us: an honest peer serves every requester now and then.
+	PromiseTime = 35 * time.Second
 	// BanTime is how long a peer that sends wrong bytes is banned.
 	BanTime = time.Hour
 )

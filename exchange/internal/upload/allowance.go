@@ -3,14 +3,15 @@ package upload
 import (
 	"slices"
 	"time"
+
+	"github.com/p2pnode/p2pnode/exchange/flow"
 )
 
-// Allowances: how many bytes a peer may have requested at a time.
+// Allowances: how many bytes a peer may have requested at a time. A peer that is alone may fill any window.
 const (
 	AllowStart  = 1 << 20   // until it is told otherwise
 	allowCrowd  = 512 << 10 // when several peers are interested
 	allowNoTurn = 4 << 20   // the same for a peer that needs no turn, whose connections must all be kept busy
-	allowAlone  = 16 << 20
 )
 
 const (
@@ -48,7 +49,7 @@ func (s *Scheduler) Review() {
 	for _, p := range interested {
 		switch {
 		case len(interested) == 1:
-			s.allow(p, allowAlone)
+			s.allow(p, flow.WindowMax)
 		case s.needsNoTurn(p):
 			s.allow(p, allowNoTurn)
 		default:

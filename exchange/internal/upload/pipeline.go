@@ -14,7 +14,9 @@ const (
 	// slowTime is how long a quantum may take to write before the peer counts as slow.
 	slowTime = 100 * time.Millisecond
 
-	// DepthMax is how many replies to one peer may be written at a time, each on its own stream.
+	// DepthMax is how many replies to one peer may be written at a time, each on its own stream. On a long path
+	// one is not enough: yamux leaves the credit that was due out of the update that grows a stream's window, so the
+	// sender stands still for a round trip after each window.
 	DepthMax = 4
 	// PathDepthMax replaces it on a path that is known to need more. A receiver reads no more at a time.
 	PathDepthMax = 8

@@ -9,8 +9,8 @@ import (
 // unsharedTime is how long a leaf that a peer has not passed on counts against it, and one that it has sent us in its favour.
 const unsharedTime = 10 * time.Second
 
-// partMin is the fewest bytes that are sent of a larger leaf. Any part costs a read of the whole.
-const partMin = 16 << 10
+// PartMin is the fewest bytes that are sent of a larger leaf. Any part costs a read of the whole.
+const PartMin = 16 << 10
 
 // RedirectsMax is how often a peer is sent elsewhere for the same bytes. It takes them for gone after two more, of
 // which one may be a late answer for earlier bytes.
@@ -99,7 +99,7 @@ func (q *Queue) Add(leaf int) { q.AddFrom(leaf, 0) }
 
 // AddFrom is Add for the bytes from an offset on, which may lie beyond the leaf. The reply may begin earlier.
 func (q *Queue) AddFrom(leaf, offset int) {
-	offset = min(offset, q.stock.Size(leaf)-partMin)
+	offset = min(offset, q.stock.Size(leaf)-PartMin)
 	q.add(leaf, request{Leaf: Leaf{q.stock, leaf}, offset: max(0, offset)})
 }
 

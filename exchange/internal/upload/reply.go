@@ -7,14 +7,11 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
 // A reply to a peer that has never acknowledged one is lost after newcomerTime plus twice its expected duration.
-// Until the uplink is measured that assumes newcomerRate, in bytes/s.
-const (
-	newcomerTime = 500 * time.Millisecond
-	newcomerRate = 1 << 20
-)
+const newcomerTime = 500 * time.Millisecond
 
 // Any reply is lost after replyTimeMin plus its duration at replyRateMin, in bytes/s. A peer that reads more slowly
 // thus cannot hold up the others.
@@ -25,7 +22,7 @@ const (
 
 // repliesMax is how many replies to a peer await an acknowledgement, which it may never send. It is four times the
 // number that fills the largest allowance.
-const repliesMax = 4 * allowAlone / Quantum
+const repliesMax = 4 * flow.WindowMax / Quantum
 
 // ReplyState is how far a reply has come.
 type ReplyState uint8
@@ -95,7 +92,7 @@ func (s *Scheduler) timeout(p *Peer, size int) time.Duration {
 	if p.protocol == Bitswap {
 		return 2 * newcomerTime // only the write is awaited
 	}
-	rate := cmp.Or(s.uplink.Rate(), newcomerRate)
+	rate := cmp.Or(s.uplink.Rate(), flow.RateUnknown)
 	return min(max(newcomerTime, min(p.RTT, replyTimeMin))+time.Duration(2*float64(size)/rate*float64(time.Second)), long)
 }
 
@@ -114,7 +111,7 @@ func (s *Scheduler) expire(r *Reply) {
 
 	// The crowd must not wait for a peer that has fallen silent. One timeout is usual, and more are for newcomers and on a
 	// slow uplink.
-	seemsSilent := p.acked && p.lostInRow >= slicesMin && s.uplink.Rate() > 2*replyRateMin
+	seemsSilent := p.acked && p.lostInRow >= source.DepthMin && s.uplink.Rate() > 2*replyRateMin
 	if _, isSlice := r.Slice(); isSlice && seemsSilent {
 		for _, leaf := range r.unacked {
 			s.reclaimFirstCopy(r.queue, leaf)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
 // This file serves pulls: requests that are answered slice by slice, from the end of a leaf towards its beginning.
@@ -21,8 +22,6 @@ const (
 	pullTrips = 5
 	// hoardTime is how long the first receiver of a leaf has to pass something on, beyond pullTrips round trips.
 	hoardTime = time.Second
-	// slicesMin is how many slices to a peer may always be unacknowledged: one that arrives, and one behind it.
-	slicesMin = 2
 )
 
 // Slice is the part of a leaf that one reply carries.
@@ -115,7 +114,7 @@ func (s *Scheduler) noteFirstCopy(q *Queue, leaf int, slice Slice) {
 	q.stock.Spread(leaf, slice.Size-slice.Offset)
 
 	since, unshared := q.firstCopies[leaf]
-	hadSeveral := slice.Size-slice.End > slicesMin*(slice.End-slice.Offset)
+	hadSeveral := slice.Size-slice.End > source.DepthMin*(slice.End-slice.Offset)
 	if unshared && !q.spreads && hadSeveral && s.now.Sub(since) > hoardTime+pullTrips*q.peer.RTT {
 		s.reclaimFirstCopy(q, leaf)
 	}
@@ -152,7 +151,7 @@ func (s *Scheduler) AcknowledgeTail(q *Queue, leaf, tail int) {
 
 // awaitsSlices reports whether the peer's window of slices is full.
 func (p *Peer) awaitsSlices() bool {
-	room := slicesMin + int(p.RTT/slowTime) + p.extraSlices
+	room := source.DepthMin + int(p.RTT/slowTime) + p.extraSlices
 	for _, r := range p.replies {
 		if _, ok := r.Slice(); ok && (r.state == Writing || r.state == Written) {
 			room--
