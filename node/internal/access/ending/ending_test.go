@@ -84,6 +84,7 @@ type sources struct {
 }
 
 func (s sources) Find(context.Context, cid.Cid) []peer.ID               { return s.peers }
+func (s sources) Regain(context.Context, cid.Cid) bool                  { return true }
 func (s sources) MayLearn(_ context.Context, _ peer.ID, c cid.Cid) bool { return c != s.secret }
 
 // The first source is of an earlier release, and the second never answers.

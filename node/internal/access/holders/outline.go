@@ -48,6 +48,22 @@ func (f *Sources) Find(ctx context.Context, c cid.Cid) []peer.ID {
 	return f.known(s)
 }
 
+// Regain waits for a source of a block as the fetch itself would, and reports whether one is back. It fetches the first
+// node again, which costs no content.
+func (f *Sources) Regain(ctx context.Context, c cid.Cid) bool {
+	root := f.r.root()
+	s, err := f.r.sessionFor(ctx, c)
+	if err != nil || s.wait == nil || !root.Defined() || root == c {
+		return false
+	}
+	if rootSession, _ := f.r.sessionFor(ctx, root); rootSession != s { // these sources may not learn of the root
+		return false
+	}
+
+	_, _, err = s.refetch(ctx, root)
+	return err == nil
+}
+
 func (f *Sources) known(s *session) (peers []peer.ID) {
 	if t := s.ticket; t != nil && f.r.h.mayLearnCIDs(t.Peer.ID, t) {
 		peers = append(peers, t.Peer.ID)

@@ -131,6 +131,41 @@ func TestAListingFetchesNoFile(t *testing.T) {
 	})
 }
 
+func TestADryRunFetchesNoFileAfterAnOutage(t *testing.T) {
+	for _, cut := range []fabric.Cut{fabric.Hold, fabric.Drop} {
+		synctest.Test(t, func(t *testing.T) {
+			c := Cell{Rate: 64e3, RTT: 600 * time.Millisecond, Load: DeepFolder, Size: 800e3}
+			files, name := dated(c)
+			w := overTCP(t, c)
+			r := w.share(w.addNode(), files, name)
+
+			// The line goes down when the folders have arrived, and the files are being described.
+			outage := func(ctx context.Context) error {
+				for w.received() < 35e3 {
+					if !backoff.Sleep(ctx, 100*time.Millisecond) {
+						return ctx.Err()
+					}
+				}
+				w.net.SetCut(0, 1, cut)
+				w.setDown(true)
+				backoff.Sleep(ctx, 3*time.Minute)
+				w.setDown(false)
+				return nil
+			}
+			cost := w.measure(outage, func(ctx context.Context) error {
+				done, err := r.assemble(ctx, assemble.Options{Sparing: true}, extract.Options{DryRun: true})
+				if done.Bytes != int64(c.Size) {
+					t.Errorf("the plan has %d of %d bytes", done.Bytes, c.Size)
+				}
+				return err
+			})
+			if cost.Bytes > int64(c.Size)/10 {
+				t.Errorf("%d bytes have arrived, want at most %d", cost.Bytes, c.Size/10)
+			}
+		})
+	}
+}
+
 func TestProgressMovesWithinTheOnlyBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := Cell{Rate: 128e3, RTT: 100 * time.Millisecond, Load: OneFile, Size: 400e3}
