@@ -185,6 +185,8 @@ func itemsBy[T any](ctx context.Context, c *Client, method, route string, query 
 	return func(yield func(T, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
+
+		hasLeft := false // the call's error may be that of ctx instead of errEnough
 		err := c.call(ctx, method, route, query, func(kind string, line []byte) error {
 			var v T
 			if kind != kindItem {
@@ -194,11 +196,12 @@ func itemsBy[T any](ctx context.Context, c *Client, method, route string, query 
 				return err
 			}
 			if !yield(v, nil) {
+				hasLeft = true
 				return errEnough
 			}
 			return nil
 		}, nil)
-		if err != nil && !errors.Is(err, errEnough) {
+		if err != nil && !hasLeft {
 			var none T
 			yield(none, err)
 		}

@@ -88,3 +88,19 @@ func TestDialCancelled(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// An iterator that yields again after its loop has ended panics.
+func TestAListingEndsWithItsLoopAndContext(t *testing.T) {
+	item := `{"v":1,"type":"item","cid":"bafkqaaa"}` + "\n"
+	c := answers(t, "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\n\r\n"+item+item)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+
+	c.Shares(ctx)(func(_ control.Share, err error) bool {
+		if err != nil || ctx.Err() != nil {
+			t.Errorf("got the error %v while the context has %v, want one item before its end", err, ctx.Err())
+		}
+		cancel()
+		return false
+	})
+}
