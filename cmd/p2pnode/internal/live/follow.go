@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -18,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
@@ -62,6 +64,7 @@ type Follower struct {
 	pace      pace
 	events    *watch.Tree       // nil without Run
 	newest    chan node.Version // holds the next version of Run
+	announced atomic.Value      // the cid.Cid of that version; it is announced again whenever its source changes
 	skipped   int               // updates in a row that have ended with errSuperseded
 	replaced  int               // files with new content since the last collection
 	unscanned bool              // a scan is due without an event: the last was cut short, or new folders need their watches
@@ -232,7 +235,7 @@ func (f *Follower) apply(ctx context.Context, v node.Version) (extract.Result, e
 		}
 		running.Go(func() {
 			defer job.Close()
-			cancel(f.supervise(ctx, job, show))
+			cancel(f.supervise(ctx, v, job, show))
 		})
 		return job, nil
 	})
@@ -242,20 +245,24 @@ func (f *Follower) apply(ctx context.Context, v node.Version) (extract.Result, e
 	return done, err
 }
 
-// supervise shows the progress of a job until ctx ends. It returns errSuperseded if no peer offers the missing blocks
+// supervise shows the progress of the job for v until ctx ends. It returns errSuperseded if no peer offers the missing blocks
 // while a newer version waits. Its patience doubles each time, so that a slow network still completes a version.
-func (f *Follower) supervise(ctx context.Context, job *assemble.Job, show func(*assemble.Job)) error {
+func (f *Follower) supervise(ctx context.Context, v node.Version, job *assemble.Job, show func(*assemble.Job)) error {
 	patience := backoff.Delay(stallTimeMin, retryPauseMax, f.skipped)
 	moved := time.Now()
 	var blocks int64
 	for backoff.Sleep(ctx, meterPeriod) {
 		show(job)
 		now := job.Transfer()
-		if now.Blocks != blocks || now.Wants == 0 || now.Phase == "fetching" {
+		awaitsSender := now.Phase == string(redial.PeerAway) || now.Phase == string(redial.PeerSilent)
+		isIdle := now.Wants == 0 && !awaitsSender
+		if now.Blocks != blocks || isIdle || now.Phase == "fetching" {
 			moved = time.Now()
 		}
 		blocks = now.Blocks
-		if len(f.newest) > 0 && time.Since(moved) > patience {
+
+		isOutdated := len(f.newest) > 0 && f.announced.Load() != v.Cid
+		if isOutdated && time.Since(moved) > patience {
 			return errSuperseded
 		}
 	}

@@ -15,6 +15,10 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
+// outageWait is how long an update waits for a lost sender before it fails and is repeated. A repeat keeps the finished
+// blocks only, so on a line that keeps dropping out it would never complete a large one.
+const outageWait = 5 * time.Minute
+
 // Run follows until ctx or the ticket ends, or the folder is gone. It finishes a running update, and then skips to the
 // newest version. It outlasts other failures.
 func (f *Follower) Run(ctx context.Context) error {
@@ -33,6 +37,8 @@ func (f *Follower) Run(ctx context.Context) error {
 	})
 	f.newest = make(chan node.Version, 1)
 	receiving.Go(func() { cancel(f.receive(ctx)) })
+
+	patient := node.WithWait(ctx, outageWait)
 
 	// Each round waits for a reason to sync, syncs, and sets the timer for the next round. v is the version to hold,
 	// and shown is the last one that was reported.
@@ -59,7 +65,7 @@ func (f *Follower) Run(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 
-		err := f.sync(ctx, v, scans)
+		err := f.sync(patient, v, scans)
 		if ctx.Err() != nil || errors.Is(err, mirror.ErrGone) {
 			return cmp.Or(context.Cause(ctx), err)
 		}
@@ -129,6 +135,7 @@ func (f *Follower) receive(ctx context.Context) error {
 		case <-f.newest:
 		default:
 		}
+		f.announced.Store(v.Cid)
 		f.newest <- v
 	}
 	return nil

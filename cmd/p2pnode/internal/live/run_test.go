@@ -11,13 +11,18 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
@@ -146,6 +151,75 @@ func TestALostVersionGivesWayToTheNext(t *testing.T) {
 	f.newest <- node.Version{}
 	if _, err := f.apply(t.Context(), must.Get(f.Node.Newest(t.Context(), f.Ref))); !errors.Is(err, errSuperseded) {
 		t.Error(err)
+	}
+}
+
+func TestAVersionGivesNoWayToItself(t *testing.T) {
+	testbed.Long(t)
+	s := newSource(t, "a", "b")
+	s.o.Add.InPlace = true
+	f, _ := newFollower(t, s.wantVersion(counts{files: 2, hashed: 2}).Ticket)
+	must.Do(os.Remove(s.path("b")))
+	v := must.Get(f.Node.Newest(t.Context(), f.Ref))
+	f.newest = make(chan node.Version, 1)
+	f.announced.Store(v.Cid)
+	f.newest <- v
+	if _, err := f.apply(t.Context(), v); !errors.Is(err, block.ErrNotFound) {
+		t.Errorf("got %v, want %v", err, block.ErrNotFound)
+	}
+}
+
+// reports is a meter that only passes on the node's reports.
+type reports struct {
+	download.Progress
+	handle func(control.Progress)
+}
+
+func (reports) Show(_, _ int64)             {}
+func (reports) End()                        {}
+func (r reports) Report(p control.Progress) { r.handle(p) }
+
+func TestAnUpdateKeepsItsBytesThroughAnOutage(t *testing.T) {
+	testbed.Long(t)
+	s := newSource(t)
+	o := node.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Network: "live-test", NoMDNS: true, NoNATTraversal: true}
+	o.Limits.UpBytesPerSec = exchange.LimitMin
+	o.LimitLAN = true
+	sender := must.Get(node.Open(t.Context(), o))
+	t.Cleanup(func() { sender.Close() })
+	s.options.Client.Close()
+	s.options.Client = control.Local(control.New(sender, control.Options{}))
+	s.restart()
+	content := strings.Repeat("leaf", 100_000)
+	s.write("a", content)
+	f, dir := newFollower(t, s.wantVersion(counts{files: 1, hashed: 1}).Ticket)
+
+	// The sender leaves in the middle of the only leaf, and returns once the follower waits for it.
+	var leave sync.Once
+	var kept atomic.Int64
+	f.StartMeter = func() download.Progress {
+		return reports{handle: func(p control.Progress) {
+			if p.Arriving > 100_000 {
+				leave.Do(func() { must.Do(sender.Pause()) })
+			}
+			if p.Phase == string(redial.PeerAway) && kept.CompareAndSwap(0, p.Arriving) {
+				must.Do(sender.Resume())
+			}
+		}}
+	}
+	f.OnState = func(_ node.Version, problem string) {
+		if problem != "" {
+			t.Errorf("the update has failed: %s", problem)
+			must.Do(sender.Resume())
+		}
+	}
+	during(t, f.Run)
+	testbed.Await(t, patience, "the file", func() bool {
+		got, _ := os.ReadFile(filepath.Join(dir, "a"))
+		return string(got) == content
+	})
+	if got := kept.Load(); got < 100_000 {
+		t.Errorf("the follower has waited with %d bytes of the leaf, want at least 100000", got)
 	}
 }
 
