@@ -23,7 +23,7 @@ const daemonPause = 250 * time.Millisecond
 // isTransfer reports whether a route takes the parameters wait and resumed, and may be repeated.
 func isTransfer(route string) bool {
 	switch route {
-	case "get", "cat", "car/export", "pin/add", "pin/update", "doc/open", "progress", routeAssemble, routeOpenTicket:
+	case "get", "cat", "ls", "car/export", "pin/add", "pin/update", "doc/open", "progress", routeAssemble, routeOpenTicket:
 		return true
 	}
 	return false

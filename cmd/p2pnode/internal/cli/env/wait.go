@@ -13,14 +13,22 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
-// waitDefault outlasts a reboot, an upgrade or a lunch break with the lid closed.
-const waitDefault = time.Hour
+const (
+	// waitDefault outlasts a reboot, an upgrade or a lunch break with the lid closed.
+	waitDefault = time.Hour
+	// BriefWait outlasts an outage of the line. It is for commands that show no progress, or that a schedule starts again.
+	BriefWait = 2 * time.Minute
+)
 
 // addWaitFlags gives --wait to the commands that transfer content.
 func addWaitFlags(root *cobra.Command) {
-	for _, path := range []string{"get", "cat", "pin add", "pin update", "car export", "doc open"} {
+	defaults := map[string]time.Duration{
+		"get": waitDefault, "cat": waitDefault, "pin add": waitDefault, "pin update": waitDefault, "car export": waitDefault,
+		"doc open": waitDefault, "ls": BriefWait,
+	}
+	for path, limit := range defaults {
 		if cmd, _, err := root.Find(strings.Fields(path)); err == nil {
-			cmd.Flags().Var(new(DurationFlag(waitDefault)), "wait", "how long a started transfer waits for a lost sender or daemon; 0 fails immediately; a longer --timeout raises it")
+			cmd.Flags().Var(new(DurationFlag(limit)), "wait", "how long a started transfer waits for a lost sender or daemon; 0 fails immediately; a longer --timeout raises it")
 		}
 	}
 }
@@ -41,7 +49,7 @@ func (a *Env) applyWait(cmd *cobra.Command) error {
 		return nil // it transfers nothing
 	}
 	if once, err := cmd.Flags().GetBool("once"); err == nil && !once {
-		return nil // a running follower retries by itself
+		return nil // a running follower has its own patience
 	}
 	if limit < 0 {
 		return Usage("invalid --wait %q: use a duration such as 10m, or 0", limit)
@@ -106,7 +114,7 @@ func (w *waiting) words() string {
 	case redial.PeerAway:
 		return fmt.Sprintf("waiting up to %s for the sender to come back", limit)
 	case redial.PeerSilent:
-		return "not connected yet: the sender is offline, or the line is slow or down; trying for a minute or more"
+		return "not connected yet: the sender is offline, or the line is slow or down; still trying"
 	case redial.DaemonAway:
 		return fmt.Sprintf("waiting up to %s for the daemon to come back", limit)
 	}

@@ -51,9 +51,6 @@ func stateOf(v node.Version, problem string) followState {
 	return followState{v.Cid.String(), v.Sequence, string(v.Source), problem}
 }
 
-// onceWait outlasts an outage of the line, and ends before a scheduled follow --once is likely to start again.
-const onceWait = 2 * time.Minute
-
 func followCommand(a *app) *cobra.Command {
 	var o followOptions
 	cmd := &cobra.Command{
@@ -77,7 +74,7 @@ func followCommand(a *app) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.BoolVar(&o.once, "once", false, "update DIR once, and exit")
-	f.Var(new(env.DurationFlag(onceWait)), "wait", "with --once, how long a started transfer waits for a lost sender; 0 fails immediately")
+	f.Var(new(env.DurationFlag(env.BriefWait)), "wait", "with --once, how long a started transfer waits for a lost sender; 0 fails immediately")
 	f.BoolVar(&o.remember, "remember", false, "record the folder and these flags for p2pnode folders run, and exit")
 	f.StringArrayVar(&o.Only, "only", nil, "follow only paths that match a .gitignore-style `pattern`, such as '*.pdf'; repeatable")
 	f.BoolVar(&o.NoDelete, "no-delete", false, "keep the files that the publisher deletes")
