@@ -46,7 +46,7 @@ func getCommand(a *app) *cobra.Command {
 			"With a repo, the content is stored there and copied to OUT. With --in-place it is written once,\n" +
 			"to OUT; that is the default without a repo, and where two copies would not fit.\n\n" +
 			"Repeating an interrupted command resumes the download, also with a new ticket or a newer version:\n" +
-			"the received data is kept for 7 days (see \"p2pnode downloads\"). A file that you save in OUT after\n" +
+			"the finished blocks are kept for 7 days (see \"p2pnode downloads\"). A file that you save in OUT after\n" +
 			"the download began stays, and the downloaded version is written beside it (exit code 3).",
 		Args:        env.TicketArgs(cobra.ExactArgs(1)),
 		Annotations: env.Reads(),

@@ -14,7 +14,6 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
-	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -70,8 +69,8 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 		return err
 	}
 
-	// A temporary repo is dropped after a success. After a failure it stays for a resume, unless it is empty: it has no
-	// unfinished files, and either has no blocks or the destination was refused.
+	// A temporary repo is dropped after a success. After a failure it stays for a resume, unless it is empty. That
+	// holds even if the destination was refused: a small share has arrived by then, and its sender may leave.
 	empty := false
 	err = b.Use(func(b *env.Backend) error {
 		var s control.Share
@@ -85,9 +84,7 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 
 		if b.Node != nil {
 			st := b.Node.Stats().Store
-			noBlocks := st != nil && st.Blocks == 0
-			empty = noBlocks || errors.As(err, new(*extract.SpaceError)) || errors.As(err, new(*extract.ConflictError))
-			empty = empty && len(download.StagesOf(b.Repo)) == 0
+			empty = st != nil && st.Blocks == 0 && len(download.StagesOf(b.Repo)) == 0
 		}
 		return err
 	})
@@ -100,7 +97,7 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 	if e := control.Explain(err); e.Code == control.CodeNotFound && errors.Is(err, block.ErrNotFound) && e.Retryable {
 		later := "; try again when the sender is online"
 		if !empty {
-			later = "; the received data is kept for 7 days: repeat the command to resume"
+			later = "; the finished blocks are kept for 7 days: repeat the command to resume"
 		} else if strings.HasPrefix(e.Hint, "try again") { // the cause knows better when, as for a full relay
 			later = ""
 		}
