@@ -15,7 +15,7 @@ import (
 // Paths chooses among the connections to a peer. Its methods must be safe for concurrent use, and not block.
 type Paths interface {
 	// Choose returns the route for size bytes of blocks, whose request came by main, or nil to let libp2p choose.
-	// Another goroutine may then call setDepth with the number of concurrent writes that fills the path, and with 0
+	// It, and then another goroutine, may call setDepth with the number of concurrent writes that fills the path, and with 0
 	// once that is unknown.
 	Choose(main network.Conn, size int, setDepth func(int)) Route
 	// Watch is told of a connection that carries blocks without a choice, as over bitswap.

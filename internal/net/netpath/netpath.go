@@ -123,6 +123,8 @@ const (
 	pieceTime = 250 * time.Millisecond
 	// pieceSizeMin keeps the headers of yamux and TLS below 1 %.
 	pieceSizeMin = 4 << 10
+	// piecesMin is how many pieces of a size a connection must have carried before it gets larger ones.
+	piecesMin = 16
 	// pieceSizeBlind is for a path of unknown rate. With yamux's header it is one TLS record.
 	pieceSizeBlind = 16<<10 - 12
 	// nearRTT is the round trip below which a path is taken to be fast.
@@ -148,5 +150,8 @@ func PieceSize(c network.Conn, most int) int {
 
 	// A first window says nothing of the rate, so a piece is at most half a window.
 	size := stats.Window * int64(pieceTime) / int64(max(rtt, 2*pieceTime))
+
+	// A reset takes the unfinished frame with it, and some middleboxes reset every connection after a few bytes.
+	size = min(size, stats.Sent/piecesMin)
 	return int(min(max(size, pieceSizeMin), int64(most)))
 }

@@ -135,6 +135,11 @@ func (s *Service) Choose(main network.Conn, size int, setDepth func(int)) exchan
 	if p == nil {
 		return nil
 	}
+
+	// The path's first plan would come after the end of a short first write, which the exchange takes for a fast path.
+	if !p.wasChosen.Swap(true) {
+		setDepth(1)
+	}
 	return p.choose(size, setDepth)
 }
 

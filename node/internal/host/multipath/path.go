@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -36,7 +37,8 @@ const (
 
 // path is the way to one peer, while blocks are sent on it.
 type path struct {
-	main network.Conn
+	main      network.Conn
+	wasChosen atomic.Bool // for a write
 
 	mu         sync.Mutex // guards the following fields
 	flows      []*flow    // oldest first

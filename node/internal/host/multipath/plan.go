@@ -26,6 +26,8 @@ const (
 	provenSize = 64 << 10
 	// streamWindow is how many bytes a new yamux stream can send in a round trip.
 	streamWindow = 256 << 10
+	// slowRate is the rate in bytes/s below which a leaf of 1 MiB takes seconds.
+	slowRate = 512 << 10
 )
 
 // flow is the sender's view of one connection of a path.
@@ -74,10 +76,20 @@ func (f *flow) speed(now time.Time) float64 {
 // depth returns how many concurrent writes keep the connection busy. yamux returns credit only for half a window at a
 // time, and loses some as the window grows, so over TCP the streams' windows must far exceed the congestion window.
 func (f *flow) depth() int {
+	if f.fillsSlowLine() { // further writes would make all blocks end late
+		return 1
+	}
 	if f.kind == overQUIC {
 		return 1 + int(f.stats.Window/(2*streamWindow))
 	}
 	return 1 + int(4*f.stats.Window/streamWindow)
+}
+
+// fillsSlowLine reports whether the connection is slow, although most of its window waits in a queue.
+func (f *flow) fillsSlowLine() bool {
+	s := f.stats
+	isQueued := s.MinRTT > 0 && s.RTT > 2*s.MinRTT
+	return isQueued && float64(s.Window) < slowRate*s.RTT.Seconds()
 }
 
 // keepsUp reports whether a lane of another transport delivers about as fast as the main connection. Some networks

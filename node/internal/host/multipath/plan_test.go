@@ -44,6 +44,24 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+func TestAFullSlowLineCarriesOneBlockAtATime(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		stats connstats.Stats
+		depth int
+	}{
+		{"slow and full", connstats.Stats{MinRTT: 100 * ms, RTT: 900 * ms, Window: 130 << 10}, 1},
+		{"slow and long", connstats.Stats{MinRTT: 800 * ms, RTT: 900 * ms, Window: 130 << 10}, 3},
+		{"fast and full", connstats.Stats{MinRTT: 10 * ms, RTT: 90 * ms, Window: 130 << 10}, 3},
+		{"unknown queue", connstats.Stats{RTT: 900 * ms, Window: 130 << 10}, 3},
+	} {
+		c.stats.Sent = 1 << 20
+		if got := makePlan(time.Now(), waiting, []*flow{{kind: overTCP, stats: c.stats}}).depth; got != c.depth {
+			t.Errorf("%s: %d writes at a time, want %d", c.name, got, c.depth)
+		}
+	}
+}
+
 func TestOnlyALongWriteIsOvertaken(t *testing.T) {
 	main, bbr, now := measured(overQUIC, false, 100e3), measured(overTCP, true, 10e6), time.Now()
 	p := makePlan(now, trying, []*flow{main, bbr})
