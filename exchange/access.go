@@ -40,6 +40,8 @@ func (s *Session) RestrictTo(audience string, may func(peer.ID) bool) {
 // Avoid keeps the session from asking the peers for which avoids is true. Unlike with Restrict, which it must not be
 // combined with, the session's CIDs are no secret, and it searches for providers as usual. avoids must be safe for
 // concurrent use and not block; call Reconsider when its answers change.
+//
+// Sessions that avoid peers from their start share unfinished blocks. A further call ends that, since it may disown a sender.
 func (s *Session) Avoid(avoids func(peer.ID) bool) {
 	isOutsider := s.x.o.Outsider
 	may := func(p peer.ID) bool {
@@ -48,7 +50,12 @@ func (s *Session) Avoid(avoids func(peer.ID) bool) {
 		}
 		return !avoids(p)
 	}
-	s.askOnly("", swap.Restrict{Session: s.id, May: may, Public: true})
+
+	audience := "avoiding sessions"
+	if s.avoids.Swap(true) {
+		audience = ""
+	}
+	s.askOnly(audience, swap.Restrict{Session: s.id, May: may, Public: true})
 }
 
 // askOnly tells both machines which peers the session may ask.

@@ -31,6 +31,7 @@ type Session struct {
 	bytes  atomic.Int64
 	blocks atomic.Int64
 
+	avoids        atomic.Bool  // Avoid has been called
 	lastPeerBlock atomic.Int64 // when a peer last sent it a block, in Unix nanoseconds
 
 	root     atomic.Pointer[cid.Cid] // of the DAG that it fetches, if any
