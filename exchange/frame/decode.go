@@ -34,6 +34,8 @@ func Decode(buf []byte) (Frame, error) {
 		f = Pull{p.channel(), p.number(), p.size()}
 	case typeGotTail:
 		f = GotTail{p.channel(), p.number(), p.size()}
+	case typeNumbering:
+		f = p.numbering()
 	case typeHaveTail:
 		f = HaveTail{p.channel(), p.number(), p.size()}
 	case typeSlice:
@@ -179,6 +181,12 @@ func (p *parser) part() Part {
 }
 
 // slice reads a Slice, which must have bytes, and lie on the grid within its leaf.
+func (p *parser) numbering() Numbering {
+	f := Numbering{Channel: p.channel()}
+	copy(f.Sum[:], p.bytes(len(f.Sum)))
+	return f
+}
+
 func (p *parser) slice() Slice {
 	f := Slice{Channel: p.channel(), Number: p.number(), Size: p.size(), Offset: p.size()}
 	f.More = p.upTo(1) == 1

@@ -87,6 +87,10 @@ func (f Pull) encode(b encoder) encoder {
 	return b.on(typePull, f.Channel).numbers(f.Number, f.Tail)
 }
 
+func (f Numbering) encode(b encoder) encoder {
+	return append(b.on(typeNumbering, f.Channel), f.Sum[:]...)
+}
+
 func (f GotTail) encode(b encoder) encoder {
 	return b.on(typeGotTail, f.Channel).numbers(f.Number, f.Tail)
 }

@@ -16,6 +16,7 @@
 //	0x15 Resume   channel, number, offset
 //	0x16 Pull     channel, number, tail
 //	0x17 GotTail  channel, number, tail
+//	0x18 Numbering channel, 32 bytes of hash
 //	0x20 Nodes    channel, items to the end of the frame: 2×length, bytes, of a node,
 //	              or 2×count+1 of leaves
 //	0x21 Index    channel, nodes, leaves, pushed
@@ -75,28 +76,29 @@ const SliceUnit = 32 << 10
 
 // Frame types.
 const (
-	typeOpen     = 0x10
-	typeRequest  = 0x11
-	typeCancel   = 0x12
-	typeGot      = 0x13
-	typeClose    = 0x14
-	typeResume   = 0x15
-	typePull     = 0x16
-	typeGotTail  = 0x17
-	typeNodes    = 0x20
-	typeIndex    = 0x21
-	typeHave     = 0x22
-	typeBlock    = 0x23
-	typeMiss     = 0x24
-	typeAllow    = 0x25
-	typeEnd      = 0x26
-	typeIdle     = 0x27
-	typePart     = 0x28
-	typeHaveTail = 0x29
-	typeSlice    = 0x2a
-	typeOffer    = 0x30
-	typePing     = 0x31
-	typePong     = 0x32
+	typeOpen      = 0x10
+	typeRequest   = 0x11
+	typeCancel    = 0x12
+	typeGot       = 0x13
+	typeClose     = 0x14
+	typeResume    = 0x15
+	typePull      = 0x16
+	typeGotTail   = 0x17
+	typeNumbering = 0x18
+	typeNodes     = 0x20
+	typeIndex     = 0x21
+	typeHave      = 0x22
+	typeBlock     = 0x23
+	typeMiss      = 0x24
+	typeAllow     = 0x25
+	typeEnd       = 0x26
+	typeIdle      = 0x27
+	typePart      = 0x28
+	typeHaveTail  = 0x29
+	typeSlice     = 0x2a
+	typeOffer     = 0x30
+	typePing      = 0x31
+	typePong      = 0x32
 )
 
 // Frame is one of the types below.
@@ -151,6 +153,11 @@ type (
 	GotTail struct {
 		Channel      uint32
 		Number, Tail int
+	}
+	// Numbering precedes the sender's requests. Sum is the SHA-256 of the binary CIDs of its leaves, in order.
+	Numbering struct {
+		Channel uint32
+		Sum     [sha256.Size]byte
 	}
 	// Cancel withdraws requests that were not answered yet.
 	Cancel struct {

@@ -97,13 +97,17 @@ func randomFrame(t testing.TB, rng *rand.Rand, kind int) frame.Frame {
 		f.Size = f.End()
 		copy(f.State[:], data())
 		return f
+	case 20:
+		f := frame.Numbering{Channel: channel}
+		copy(f.Sum[:], data())
+		return f
 	case 12:
 		return []frame.Frame{frame.Idle{}, frame.Ping{}, frame.Pong{Clock: rng.Int64N(1 << 40)}}[rng.IntN(3)]
 	}
 	return frame.Offer{Root: c(), Size: rng.Int64N(1 << 50)}
 }
 
-const frameKinds = 20
+const frameKinds = 21
 
 func encodeFrames(t testing.TB, frames ...frame.Frame) []byte {
 	t.Helper()

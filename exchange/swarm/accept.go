@@ -77,7 +77,7 @@ func (m *Machine) loads() (n int) {
 // admit answers an Open now that the leaves are known.
 func (m *Machine) admit(l *link) {
 	d, f := l.d, l.theirs.open
-	if !f.Nodes && f.Leaves != 0 && f.Leaves != len(d.leaves) {
+	if l.countsOtherLeaves() {
 		m.endTheirs(l, frame.EndWrong)
 		return
 	}

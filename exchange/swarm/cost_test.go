@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
 
@@ -73,6 +74,17 @@ func TestCostOfScatteredCancel(t *testing.T) {
 }
 
 // Closing a channel does not end the write of its nodes, for which the driver holds a goroutine.
+func TestUnreadMissesAreBounded(t *testing.T) {
+	b, _ := newBigDAG(t, 1<<20, opening)
+	pulls := slices.Repeat([]frame.Frame{frame.Pull{Channel: 1, Tail: 2 << 20}}, 1000)
+	for range 1000 {
+		b.m.Step(b.Now(), says(pulls...)) // no Sent follows
+	}
+	if unread := len(b.feed(swarm.Sent{Peer: "p"})); unread == 0 || unread > skeleton.LeavesMax {
+		t.Errorf("%d frames have waited, want some, and at most %d", unread, skeleton.LeavesMax)
+	}
+}
+
 func TestUnreadNodesAreBounded(t *testing.T) {
 	b, _ := newBigDAG(t, 1<<20, opening)
 	writes := 0

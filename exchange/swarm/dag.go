@@ -28,12 +28,13 @@ type dag struct {
 	state dagState
 	load  load
 
-	leaves []cid.Cid
-	number map[cid.Cid]int
-	nodes  int
-	inner  []cid.Cid // the nodes
-	have   leaves    // in the store
-	stock  upload.Stock
+	leaves    []cid.Cid
+	number    map[cid.Cid]int
+	numbering numbering
+	nodes     int
+	inner     []cid.Cid // the nodes
+	have      leaves    // in the store
+	stock     upload.Stock
 
 	links     []*link          // oldest first
 	receivers []*receiverState // oldest first
@@ -148,6 +149,7 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 
 	// Number the leaves and record the stored ones, including those that were stored while the Load ran.
 	d.number = make(map[cid.Cid]int, n)
+	d.numbering = numberingOf(x.Leaves)
 	d.stock, d.have = upload.NewStock(n), newLeaves(n)
 	for i, c := range x.Leaves {
 		d.number[c] = i

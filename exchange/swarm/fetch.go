@@ -36,6 +36,7 @@ type fetch struct {
 	seq      uint64                   // names it in Machine.parts
 	unmixed  bool                     // each peer continues only its own bytes, and no leaf is pulled
 	disputed map[int]partial.Evidence // corrupt leaves of several senders; the first sets unmixed
+	dropped  map[int]bool             // leaves that the store has refused
 	sender   peer.ID                  // of the latest bytes
 	sentAt   time.Time
 
@@ -86,6 +87,7 @@ func (m *Machine) fetch(e Fetch) {
 	if d.fetch == nil {
 		d.fetch = &fetch{reads: make(map[uint64]int), may: make(map[uint64]func(peer.ID) bool), leafSize: source.SizeUnknown, began: m.now}
 		d.fetch.tails = make(map[int]*pulled)
+		d.fetch.dropped = make(map[int]bool)
 		d.fetch.outsider, d.fetch.audience = m.o.Outsider, e.Audience
 		d.fetch.seq, d.fetch.disputed = d.seq, make(map[int]partial.Evidence)
 		d.fetch.settle.Fire = func() { m.settle(d) }

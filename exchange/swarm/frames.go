@@ -6,6 +6,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
@@ -14,11 +15,23 @@ func (m *Machine) frames(r *remote, e Frames) {
 	r.src.Heard(m.now)
 	m.watch(r)
 	for _, f := range e.Frames {
+		if r.outbox.isFlooded() && demandsAnswer(f) {
+			continue
+		}
 		if !m.frame(r, f) {
 			m.do(Report{Peer: r.id, Fault: fault.ExchangeFrame})
 		}
 	}
 	m.watch(r)
+}
+
+// demandsAnswer reports whether each repetition of a frame adds to the outbox.
+func demandsAnswer(f frame.Frame) bool {
+	switch f.(type) {
+	case frame.Open, frame.Request, frame.Resume, frame.Pull, frame.Cancel:
+		return true
+	}
+	return false
 }
 
 // frame handles one frame, and returns false if it is invalid. Frames for a closed channel are
@@ -29,6 +42,8 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	switch f := f.(type) {
 	case frame.Open:
 		return m.handleOpen(r, f)
+	case frame.Numbering:
+		m.handleNumbering(r, f)
 	case frame.Request:
 		if l := r.byTheirs(f.Channel); l != nil && l.theirs.isPending() {
 			l.theirs.early = f.Ranges
@@ -200,15 +215,30 @@ func (m *Machine) expectPushed(l *link) {
 type outbox struct {
 	machine.Outbox
 	frames  []frame.Frame
+	size    int  // of frames, in frames and ranges
 	hasPong bool // among frames
 }
+
+func (o *outbox) add(f frame.Frame) {
+	o.frames = append(o.frames, f)
+	o.size++
+	switch f := f.(type) {
+	case frame.Have:
+		o.size += len(f.Ranges)
+	case frame.Miss:
+		o.size += len(f.Ranges)
+	}
+}
+
+// isFlooded reports whether the peer has left more answers unread than the largest DAG has leaves. It gets no further ones.
+func (o *outbox) isFlooded() bool { return o.size > skeleton.LeavesMax }
 
 // isBackedUp reports whether the peer has stopped reading. Frames that later ones would replace are then left out.
 func (o *outbox) isBackedUp() bool { return len(o.frames) >= frame.RangesMax }
 
 // send puts a frame into the next Send to r.
 func (m *Machine) send(r *remote, f frame.Frame) {
-	r.outbox.frames = append(r.outbox.frames, f)
+	r.outbox.add(f)
 	m.outboxes.Touch(&r.outbox.Outbox)
 }
 
@@ -216,18 +246,19 @@ func (m *Machine) send(r *remote, f frame.Frame) {
 func (m *Machine) flush(r *remote) bool {
 	o := &r.outbox
 	for _, l := range r.links {
+		l.stateNumbering()
 		whole := l.asking[:0]
 		for _, i := range l.asking {
 			if a := l.askFor(i); a != nil && a.pulls {
-				o.frames = append(o.frames, frame.Pull{Channel: l.mine.number, Number: i, Tail: l.d.tailLen(i)})
+				o.add(frame.Pull{Channel: l.mine.number, Number: i, Tail: l.d.tailLen(i)})
 			} else if offset := m.resumeOffset(l, i); offset > 0 {
-				o.frames = append(o.frames, frame.Resume{Channel: l.mine.number, Number: i, Offset: offset})
+				o.add(frame.Resume{Channel: l.mine.number, Number: i, Offset: offset})
 			} else {
 				whole = append(whole, i)
 			}
 		}
 		for part := range slices.Chunk(rangesOf(whole), frame.RangesMax) {
-			o.frames = append(o.frames, frame.Request{Channel: l.mine.number, Ranges: part})
+			o.add(frame.Request{Channel: l.mine.number, Ranges: part})
 		}
 		l.asking = l.asking[:0]
 	}
@@ -235,7 +266,7 @@ func (m *Machine) flush(r *remote) bool {
 		return false
 	}
 	m.do(Send{Peer: r.id, Frames: o.frames})
-	o.frames, o.hasPong = nil, false
+	o.frames, o.size, o.hasPong = nil, 0, false
 	return true
 }
 

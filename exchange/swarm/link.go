@@ -59,6 +59,8 @@ type inChannel struct {
 	cause  cid.Cid       // why the DAG's key is masked
 	early  []frame.Range // requested before our answer
 	ending map[int]bool  // cancelled pulls with slices in flight
+
+	numbering *numbering // nil until the peer has stated it
 }
 
 // isPending reports whether the channel waits for the DAG to become known.
@@ -73,6 +75,7 @@ type outChannel struct {
 	activeAt   time.Time     // when it was opened, or nodes last arrived
 	walking    bool          // some nodes have arrived
 	arriving   int           // bytes of further ones
+	numbered   bool          // see stateNumbering
 	askedEarly bool          // see askEarly
 	outrun     bool          // it was closed for a faster peer
 	overdue    bool          // it is so late that others are asked as well

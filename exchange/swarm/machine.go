@@ -63,6 +63,7 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/alarm"
 	"github.com/p2pnode/p2pnode/exchange/flow"
 	"github.com/p2pnode/p2pnode/exchange/internal/machine"
@@ -218,22 +219,34 @@ type Dropped struct{ Cids []cid.Cid }
 // reply against its uplink until it is acknowledged.
 func (e Dropped) apply(m *Machine) {
 	for _, d := range m.inOrder() {
-		if d.state != dagKnown {
+		if d.state != dagKnown || d.fetch == nil {
 			continue
 		}
+
+		var dropped []int
 		for _, c := range e.Cids {
 			if i, ok := d.number[c]; ok {
+				dropped = append(dropped, i)
+				d.fetch.dropped[i] = true
 				m.closeTail(d, i)
 			}
 		}
 		for _, l := range d.links {
-			var got []int
-			for _, c := range e.Cids {
-				if i, ok := d.number[c]; ok && l.has.has(i) {
-					got = append(got, i)
-				}
-			}
-			m.acknowledge(l, rangesOf(got))
+			m.acknowledgeDropped(l, slices.DeleteFunc(slices.Clone(dropped), func(i int) bool { return !l.has.has(i) }))
+		}
+	}
+}
+
+// acknowledgeDropped says that leaves have arrived, but not that they are here: a seed would tell its user that it may
+// leave. Version 1 has only Got for both.
+func (m *Machine) acknowledgeDropped(l *link, dropped []int) {
+	if !l.r.resumes {
+		m.acknowledge(l, rangesOf(dropped))
+		return
+	}
+	for _, i := range dropped {
+		if l.mine.state == channelOpen {
+			m.acknowledgeTail(l, i, block.SizeMax)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func (l *link) noteReceived(i int) {
 
 // confirm is the last word of a fetch to a peer, which counts only the leaves that we acknowledge. A fetch may end
 // before its last leaves are stored. A complete one names all that both sides have, since an acknowledgement may have
-// been lost with an earlier connection.
+// been lost with an earlier connection. Neither names a leaf that the store has refused.
 func (m *Machine) confirm(l *link) {
 	d := l.d
 	got := slices.Collect(maps.Keys(l.unstored))
@@ -82,6 +82,7 @@ func (m *Machine) confirm(l *link) {
 			}
 		}
 	}
+	got = slices.DeleteFunc(got, func(i int) bool { return d.fetch.dropped[i] && !d.have.has(i) })
 	m.acknowledge(l, rangesOf(got))
 }
 

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 )
@@ -69,5 +71,34 @@ func TestLeaveConfirmsLeaves(t *testing.T) {
 		if before, _, _ := strings.Cut(out.String(), "close"); !strings.Contains(before, want) {
 			t.Errorf("want %q before the close:\n%s", want, &out)
 		}
+	}
+}
+
+func TestLeavesThatTheStoreRefusesAreNotElsewhere(t *testing.T) {
+	s := newSim(t, 1, 8, 256<<10)
+	seed, full := s.node(50*ms, 10*mbit).fillUp(), s.node(50*ms, 10*mbit)
+	delivered := 0
+	full.intercept(func(action any) bool {
+		a, ok := action.(swarm.Deliver)
+		if ok {
+			delivered++
+			s.After(0, func() { full.Step(swarm.Dropped{Cids: []cid.Cid{a.Block.Cid()}}) })
+		}
+		return !ok
+	})
+	s.connect(seed, full)
+	full.Step(swarm.Fetch{ID: 1, Root: s.root})
+	if !s.Run(3*time.Second, func() bool { return delivered == 8 }) {
+		t.Fatalf("%d of 8 leaves have arrived", delivered)
+	}
+
+	s.Run(time.Second, nil)
+	full.Step(swarm.Leave{ID: 1})
+	s.Run(time.Second, nil)
+	if have, _ := seed.Swarm.Elsewhere(s.root); have != 0 {
+		t.Errorf("%d leaves count as elsewhere, want 0", have)
+	}
+	if list := seed.Swarm.Receivers(s.root); len(list) != 1 || list[0].Leaves != 0 {
+		t.Errorf("the receivers are %+v, want one without leaves", list)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange/frame"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
@@ -66,6 +67,9 @@ func (m *Machine) handleHaveTail(l *link, f frame.HaveTail) bool {
 // handleGotTail settles our slices. It also shows that the peer which got the leaf first has passed it on.
 func (m *Machine) handleGotTail(l *link, f frame.GotTail) {
 	m.uploads.AcknowledgeTail(l.queue, f.Number, f.Tail)
+	if f.Tail == block.SizeMax { // see acknowledgeDropped
+		m.uploads.Acknowledge(l.queue, func(i int) bool { return i == f.Number || l.has.has(i) }, l.r.rtt())
+	}
 	m.endCancelledPulls(l)
 	for _, o := range l.d.links {
 		if o != l {

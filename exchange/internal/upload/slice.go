@@ -125,6 +125,7 @@ func (s *Scheduler) reclaimFirstCopy(q *Queue, leaf int) {
 	if _, wasFirst := q.firstCopies[leaf]; wasFirst {
 		q.peer.hoardsUntil = s.now.Add(unsharedTime)
 		q.stock.forgetSlices(leaf)
+		delete(q.firstCopies, leaf) // or the next receiver's acknowledgement would count in this peer's favour
 	}
 }
 

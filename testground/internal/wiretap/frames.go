@@ -75,6 +75,8 @@ func frameType(f frame.Frame) (name string, count int64) {
 		return "HAVE_TAIL", 1
 	case frame.GotTail:
 		return "GOT_TAIL", 1
+	case frame.Numbering:
+		return "NUMBERING", 1
 	case frame.Miss:
 		return "MISS", sum(f.Ranges)
 	case frame.Allow:
