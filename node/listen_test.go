@@ -14,6 +14,7 @@ import (
 	libp2pquic "github.com/libp2p/go-libp2p/p2p/transport/quic"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -69,23 +70,28 @@ func TestPortIsTaken(t *testing.T) {
 func TestPortAgain(t *testing.T) {
 	port := freePort(t)
 	addr := fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", port)
-	other := online(t, node.Options{})
+
+	// A node would dial the stopped one again, and so occupy the pair of ports that the next one needs.
+	other := must.Get(libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.DisableMetrics()))
+	defer other.Close()
+	otherAddr := fmt.Sprintf("%s/p2p/%s", other.Addrs()[0], other.ID())
+
 	for range 3 {
 		n, err := at(t, addr, addr) // twice is no other program
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := n.Connect(t.Context(), other.Addrs()[0]); err != nil {
+		if err := n.Connect(t.Context(), otherAddr); err != nil {
 			t.Fatal(err)
 		}
-		testbed.Await(t, time.Minute, "peer", func() bool { return len(other.Peers()) == 1 })
-		if from := other.Peers()[0].Addr; from != addr {
+		testbed.Await(t, time.Minute, "peer", func() bool { return len(other.Network().Conns()) == 1 })
+		if from := other.Network().Conns()[0].RemoteMultiaddr().String(); from != addr {
 			t.Errorf("dialled from %s, not %s", from, addr)
 		}
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
-		testbed.Await(t, time.Minute, "end", func() bool { return len(other.Peers()) == 0 })
+		testbed.Await(t, time.Minute, "end", func() bool { return len(other.Network().Conns()) == 0 })
 	}
 }
 
