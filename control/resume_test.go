@@ -122,3 +122,20 @@ func TestPinSpansRestart(t *testing.T) {
 		t.Errorf("an interrupted wait: %v", err)
 	}
 }
+
+func TestListPassesItsPatienceOn(t *testing.T) {
+	waits := make(chan string, 1)
+	c := lives(t, func(w http.ResponseWriter, r *http.Request) {
+		waits <- r.URL.Query().Get("wait")
+		w.Write(control.EncodeEvent("result", struct{}{}))
+	})
+
+	for _, err := range c.List(node.WithWait(t.Context(), time.Minute), control.Ref{Ref: hello}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if wait := <-waits; wait != "1m0s" {
+		t.Errorf("the daemon is told to wait for %q, want 1m0s", wait)
+	}
+}

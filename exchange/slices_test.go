@@ -16,6 +16,24 @@ import (
 )
 
 func TestReadersPassOnSlicesOfUnfinishedLeaves(t *testing.T) {
+	t.Run("downloads", func(t *testing.T) {
+		expectSlicing(t, func(w *world, x *exchange.Exchange) []*exchange.Session {
+			return []*exchange.Session{x.Session(w.ctx)}
+		})
+	})
+	t.Run("two visitors at each gateway", func(t *testing.T) {
+		expectSlicing(t, func(w *world, x *exchange.Exchange) []*exchange.Session {
+			visitors := []*exchange.Session{x.Session(w.ctx), x.Session(w.ctx)}
+			for _, s := range visitors {
+				s.Avoid(func(peer.ID) bool { return false })
+			}
+			return visitors
+		})
+	})
+}
+
+// expectSlicing has a few readers fetch one file, each in the sessions that open returns.
+func expectSlicing(t *testing.T, open func(*world, *exchange.Exchange) []*exchange.Session) {
 	const size, readers = 2<<20 + 1000, 3
 	inWorld(t, 50*time.Millisecond, func(w *world) {
 		store := blockstore.NewMem()
@@ -35,7 +53,7 @@ func TestReadersPassOnSlicesOfUnfinishedLeaves(t *testing.T) {
 				}
 				return nil
 			}
-			sessions = append(sessions, w.run(h, o).Session(w.ctx))
+			sessions = append(sessions, open(w, w.run(h, o))...)
 			for _, other := range hosts {
 				connect(t, h, other)
 			}

@@ -180,13 +180,13 @@ func (p *parser) part() Part {
 	return f
 }
 
-// slice reads a Slice, which must have bytes, and lie on the grid within its leaf.
 func (p *parser) numbering() Numbering {
 	f := Numbering{Channel: p.channel()}
 	copy(f.Sum[:], p.bytes(len(f.Sum)))
 	return f
 }
 
+// slice reads a Slice, which must have bytes, and lie on the grid within its leaf.
 func (p *parser) slice() Slice {
 	f := Slice{Channel: p.channel(), Number: p.number(), Size: p.size(), Offset: p.size()}
 	f.More = p.upTo(1) == 1

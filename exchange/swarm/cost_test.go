@@ -73,7 +73,6 @@ func TestCostOfScatteredCancel(t *testing.T) {
 	b.cheaply(200, cancel)
 }
 
-// Closing a channel does not end the write of its nodes, for which the driver holds a goroutine.
 func TestUnreadMissesAreBounded(t *testing.T) {
 	b, _ := newBigDAG(t, 1<<20, opening)
 	pulls := slices.Repeat([]frame.Frame{frame.Pull{Channel: 1, Tail: 2 << 20}}, 1000)
@@ -85,6 +84,7 @@ func TestUnreadMissesAreBounded(t *testing.T) {
 	}
 }
 
+// Closing a channel does not end the write of its nodes, for which the driver holds a goroutine.
 func TestUnreadNodesAreBounded(t *testing.T) {
 	b, _ := newBigDAG(t, 1<<20, opening)
 	writes := 0

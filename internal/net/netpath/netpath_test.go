@@ -12,8 +12,10 @@ import (
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-yamux/v5"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/net/connstats"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
@@ -81,4 +83,44 @@ func TestDownloadTimesOutOnlyWithoutProgress(t *testing.T) {
 			t.Errorf("a download that stops after a minute has ended after %v, want 80s", took)
 		}
 	})
+}
+
+// countedConn is a connection over TCP and yamux whose counters stand still.
+type countedConn struct {
+	network.Conn
+	connstats.TCP
+	stats connstats.Stats
+}
+
+func (c countedConn) As(target any) bool {
+	switch target := target.(type) {
+	case **yamux.Session:
+		*target = new(yamux.Session)
+	case *connstats.TCP:
+		*target = c
+	default:
+		return false
+	}
+	return true
+}
+
+func (c countedConn) Stats() (connstats.Stats, bool) { return c.stats, true }
+
+func TestPiecesFollowThePath(t *testing.T) {
+	const most, ms = 64 << 10, time.Millisecond
+	for _, c := range []struct {
+		name  string
+		stats connstats.Stats
+		want  int
+	}{
+		{"near", connstats.Stats{RTT: ms, Window: 14 << 10}, most},
+		{"fast", connstats.Stats{RTT: 50 * ms, Window: 1 << 20, Sent: 10 << 20}, most},
+		{"fast but young", connstats.Stats{RTT: 50 * ms, Window: 1 << 20, Sent: 160 << 10}, 10 << 10},
+		{"slow", connstats.Stats{RTT: 2000 * ms, Window: 64 << 10, Sent: 10 << 20}, 8 << 10},
+		{"new", connstats.Stats{RTT: 50 * ms, Window: 14 << 10}, 4 << 10},
+	} {
+		if got := netpath.PieceSize(countedConn{stats: c.stats}, most); got != c.want {
+			t.Errorf("%s: pieces of %d bytes, want %d", c.name, got, c.want)
+		}
+	}
 }

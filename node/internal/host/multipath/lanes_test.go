@@ -3,6 +3,7 @@ package multipath
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/net/connstats"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
@@ -83,5 +85,19 @@ func TestALaneGoesOnlyToTheDialledHost(t *testing.T) {
 		if addr != nil {
 			t.Errorf("an invalid request leads to %v", addr)
 		}
+	}
+}
+
+func TestANewPathBeginsWithOneWrite(t *testing.T) {
+	sender := newLanes(t)
+	main := connect(t, sender, newLanes(t), overTCP)
+	sender.paths[main] = newPath(main, connstats.Stats{RTT: time.Second}, trial{}) // loopback is otherwise not watched
+
+	var depths []int
+	for range 2 {
+		sender.Choose(main, 1<<20, func(depth int) { depths = append(depths, depth) }).Done()
+	}
+	if !slices.Equal(depths, []int{1}) {
+		t.Errorf("two writes before the first plan have set the depths %v, want only 1", depths)
 	}
 }
