@@ -83,15 +83,18 @@ windows:
 # Timers of a synctest bubble that fire on two processors at once crash the race detector
 # (golang/go#78156), so packages with bubbles get one processor each, which still finds
 # unsynchronised accesses. The schedules of the CRDT start hardly any goroutines, so a few suffice.
+# The arithmetic of keys touches only its own memory, but would cause half of the detector's work.
 RACE = $(call size,./gossip,./...)
+ARITHMETIC = $(addprefix crypto/internal/fips140/,edwards25519 nistec mlkem)
+RACE_TEST = $(GO) test -race -timeout 40m $(ARITHMETIC:%=-gcflags=%/...=-race=false)
 race:
 	@set -e; list=$$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(RACE) | grep -v '/crdttest '); \
 	bubbles='/testground| testing/synctest|[[]testing/synctest'; \
 	one=$$(echo "$$list" | grep -E "$$bubbles" | cut -d' ' -f1); \
 	all=$$(echo "$$list" | grep -vE "$$bubbles" | cut -d' ' -f1); \
-	[ -z "$$one" ] || $(GO) test -race -timeout 40m -cpu 1 $$one; \
-	[ -z "$$all" ] || $(GO) test -race -timeout 40m $$all
-	$(if $(filter ./...,$(RACE)),$(GO) test -race ./crdt/crdttest -converge.schedules 300 -converge.private 20)
+	[ -z "$$one" ] || $(RACE_TEST) -cpu 1 $$one; \
+	[ -z "$$all" ] || $(RACE_TEST) $$all
+	$(if $(filter ./...,$(RACE)),$(RACE_TEST) ./crdt/crdttest -converge.schedules 300 -converge.private 20)
 
 # Every fuzz target of the module, one after the other. A failure does not stop the others.
 fuzz:
