@@ -99,7 +99,7 @@ func (s *parts) acquire(r request, p piece) (*upload, error) {
 	}
 
 	if u == nil && len(s.uploads) >= s.o.FilesMax {
-		return nil, say(http.StatusRequestEntityTooLarge, "This link takes no more than %d files.", s.o.FilesMax)
+		return nil, say(http.StatusRequestEntityTooLarge, "This link takes no more files: its limit is %d.", s.o.FilesMax)
 	}
 	if u == nil {
 		u = &upload{name: p.Part}

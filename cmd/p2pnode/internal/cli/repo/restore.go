@@ -100,8 +100,12 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 		a.Note("not restored: the private key, which tickets and document roles depend on (use --key, unless the old device is lost)")
 	}
 	if r.Docs > 0 {
-		a.Note("if the old device is lost or stolen, restore without --key, and remove it from each private document: p2pnode doc recover NAME --key-file FILE; " +
-			"or from a whole workspace: p2pnode workspace recover NAME --key-file FILE")
+		remedy := "remove it"
+		if o.Key || r.SameKey {
+			remedy = "restore without --key into a new repo, and remove it"
+		}
+		a.Note("if the old device is lost or stolen, %s from each private document: p2pnode doc recover NAME --key-file FILE; "+
+			"or from a whole workspace: p2pnode workspace recover NAME --key-file FILE", remedy)
 	}
 	if !o.Settings {
 		a.Note("not restored: settings (use --settings), with any remembered folders")
