@@ -83,8 +83,7 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 		}
 
 		if b.Node != nil {
-			st := b.Node.Stats().Store
-			empty = st != nil && st.Blocks == 0 && len(download.StagesOf(b.Repo)) == 0
+			empty = hasNoBlocks(b.Node.Stats) && len(download.StagesOf(b.Repo)) == 0
 		}
 		return err
 	})
@@ -109,6 +108,16 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 		drop()
 	}
 	return err
+}
+
+// hasNoBlocks reports whether a node's repo is empty, and will still be when the node has closed. A received block
+// reaches the store after its reader, so the two places are read in the order in which it passes them.
+func hasNoBlocks(stats func() node.Stats) bool {
+	if exchange := stats().Exchange; exchange != nil && exchange.UnsavedBlocks > 0 {
+		return false
+	}
+	store := stats().Store
+	return store != nil && store.Blocks == 0
 }
 
 // getOpened downloads the content of a ticket that b has opened. A node of this process may then seed it for a while.
