@@ -29,7 +29,6 @@ const (
 	growthInterval = 30 * time.Second // between two checks of the routing table's size
 	// replicationRetryMax is the longest wait before under-replicated records are sent again.
 	replicationRetryMax = 2 * time.Minute
-	peersPollPeriod     = 50 * time.Millisecond
 	// outagePause is the minimum backoff, even if the outage ends sooner.
 	outagePause = 10 * time.Second
 )
@@ -269,24 +268,5 @@ func retryDelay(attempt int, least, most time.Duration) time.Duration {
 
 // waitPeers returns once the routing table has a peer. It polls, because kad-dht has no event for that.
 func (d *DHT) waitPeers(ctx context.Context, c *core) error {
-	period := peersPollPeriod
-	if d.network == networkLAN {
-		period = lanPollPeriod
-	}
-	return poll(ctx, period, func() bool { return c.RoutingTable().Size() > 0 })
-}
-
-// poll calls done every period until it returns true. If ctx ends first, poll returns its error.
-func poll(ctx context.Context, period time.Duration, done func() bool) error {
-	if done() {
-		return ctx.Err()
-	}
-	tick := time.NewTicker(period)
-	defer tick.Stop()
-	for !done() {
-		if !notify.Wait(ctx, tick.C) {
-			return ctx.Err()
-		}
-	}
-	return nil
+	return poll(ctx, func() bool { return c.RoutingTable().Size() > 0 })
 }

@@ -94,7 +94,7 @@ func (d *DHT) awaitJoin(ctx context.Context, c *core) {
 	defer cancel()
 	dialled := time.Now()
 	// After a timeout the lookup itself reports ErrNoPeers.
-	_ = poll(ctx, peersPollPeriod, func() bool {
+	_ = poll(ctx, func() bool {
 		if now := time.Now(); now.Sub(dialled) >= rejoinPause {
 			dialled = now
 			d.rejoin()

@@ -19,9 +19,6 @@ import (
 // private addresses, such as a company's Kubo nodes, meet in the LAN DHT. A node of that network
 // takes part in both: DHT.lan is a second DHT that the first one runs, searches and provides in.
 
-// lanPollPeriod replaces peersPollPeriod in the LAN DHT, whose table may stay empty for good.
-const lanPollPeriod = 500 * time.Millisecond
-
 // newLAN prepares the LAN DHT. It has no bootstrap peers: those that the public DHT dials enter its
 // table if they are on a private network.
 func newLAN(h host.Host, o Options) *DHT {
@@ -73,7 +70,7 @@ func (d *DHT) searched(ctx context.Context) []*DHT {
 		return d.all()
 	}
 	// If ctx ends, the lookup reports it.
-	_ = poll(ctx, peersPollPeriod, func() bool { return !d.joining() || d.tableSize()+d.lan.tableSize() > 0 })
+	_ = poll(ctx, func() bool { return !d.joining() || d.tableSize()+d.lan.tableSize() > 0 })
 	if d.lan.tableSize() > 0 && (d.tableSize() > 0 || d.joining()) {
 		return d.all()
 	}

@@ -90,5 +90,5 @@ func (d *DHT) WaitPeers(ctx context.Context) error {
 		return err
 	}
 	defer leave()
-	return poll(ctx, peersPollPeriod, func() bool { return d.primary().tableSize() > 0 })
+	return poll(ctx, func() bool { return d.primary().tableSize() > 0 })
 }
