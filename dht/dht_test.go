@@ -105,10 +105,14 @@ func (n *node) info() peer.AddrInfo {
 func swarm(t testing.TB, count int, o dht.Options) []*node {
 	t.Helper()
 	nodes := []*node{start(t, o)}
-	for range count - 1 {
+
+	// The nodes join in turn. Two that join at once can miss each other until their next refresh, a minute later.
+	for joined := 1; joined < count; joined++ {
 		o.Bootstrap = []peer.AddrInfo{nodes[0].info()}
 		nodes = append(nodes, start(t, o))
+		testbed.Await(t, deadline, "the newcomer in the first node's table", func() bool { return nodes[0].Stats().TableSize >= joined })
 	}
+
 	for _, n := range nodes {
 		testbed.Await(t, deadline, "a peer in the table", func() bool { return n.Stats().TableSize > 0 })
 	}
