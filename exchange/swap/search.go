@@ -182,16 +182,15 @@ func (m *Machine) assigneeHesitates(w *want) bool {
 	return slices.ContainsFunc(w.asks, func(a ask) bool { return a.r != h && a.isUntriedHolder() })
 }
 
-// askSpares asks further peers that have sent HAVE for the block itself, after an assignee has hesitated. The first time
-// it asks none, since that peer may just be busy. Then the number of asked peers doubles, or each liar would cost a round.
-// Nothing is expected of a spare, so it counts as silent at once.
+// askSpares asks further peers that have sent HAVE for the block itself, after an assignee has hesitated. The number of asked
+// peers doubles each time, or each liar would cost a round. Nothing is expected of a spare, so it counts as silent at once.
 func (m *Machine) askSpares(w *want) {
 	ps := w.search
 	if ps == nil || w.assignee == nil {
 		return
 	}
-	left := ps.spares
 	ps.spares = min(2*ps.spares+1, sparesMax)
+	left := ps.spares
 
 	for i := range w.asks {
 		if a := &w.asks[i]; left > 0 && a.isUntriedHolder() && w.permits(a.r) && !m.isComing(w, a.r) {

@@ -106,23 +106,25 @@ func TestSlowHolders(t *testing.T) {
 	}
 }
 
-// Seven liars are nearer than the only holder of the first block. In turn they would take 1.5 s.
+// The liars are nearer than the only holder of the first block. In turn, each would take a fifth of a second.
 func TestLiarsAreNotTriedInTurn(t *testing.T) {
-	s := newSim(t, 1)
-	get, seed := s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)
-	root := s.blocks(1, 4000, seed)
-	for range 7 {
-		liar := s.node(40*ms, 100*mbps, false)
-		liar.Manner = exchangetest.Boaster
-		s.connect(liar, get)
-	}
-	s.connect(seed, get)
+	for liars, limit := range map[int]time.Duration{2: 300 * ms, 7: time.Second} {
+		s := newSim(t, 1)
+		get, seed := s.node(50*ms, 100*mbps, false), s.node(50*ms, 100*mbps, false)
+		root := s.blocks(1, 4000, seed)
+		for range liars {
+			liar := s.node(40*ms, 100*mbps, false)
+			liar.Manner = exchangetest.Boaster
+			s.connect(liar, get)
+		}
+		s.connect(seed, get)
 
-	began := s.Now()
-	get.want(1, root...)
-	s.Run(time.Minute, get.done)
-	if took := s.took(get, began); took > time.Second {
-		t.Errorf("took %v", took)
+		began := s.Now()
+		get.want(1, root...)
+		s.Run(time.Minute, get.done)
+		if took := s.took(get, began); took > limit {
+			t.Errorf("beside %d liars: took %v, want at most %v", liars, took, limit)
+		}
 	}
 }
 
