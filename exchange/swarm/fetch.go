@@ -308,7 +308,11 @@ func (m *Machine) Info(id uint64) (x Info, ok bool) {
 		if len(l.asks) > 0 {
 			x.Asks = append(x.Asks, Asked{l.r.id, len(l.asks), l.r.src.Window.Rate})
 		}
-		if l.mine.peer == peerKnows || l.has.count() > 0 {
+
+		// The Have travels on another stream, so nodes and leaves can overtake it.
+		sentNodes := l.mine.state == channelOpen && l.mine.peer == peerUnheard
+		sendsLeaf := len(l.asks) > 0 && x.Arriving[l.r.id] > 0
+		if l.mine.peer == peerKnows || l.has.count() > 0 || sentNodes || sendsLeaf {
 			x.Peers++
 		}
 	}
