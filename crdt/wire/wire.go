@@ -60,6 +60,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
@@ -304,10 +305,9 @@ func (p *parser) upTo(most int) int {
 }
 
 func (p *parser) landmarks() (list []commit.ID) {
-	for n := p.upTo(LandmarksMax); n > 0 && p.Err() == nil; n-- {
-		var id commit.ID
-		p.Copy(id[:])
-		list = append(list, id)
+	const idSize = len(commit.ID{})
+	for id := range slices.Chunk(p.Bytes(p.upTo(LandmarksMax)*idSize), idSize) {
+		list = append(list, commit.ID(id))
 	}
 	return list
 }
