@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 func isProfiling(err error) bool {
@@ -37,9 +39,12 @@ func TestPprof(t *testing.T) {
 	leave()
 	<-ended
 	p, err := c.Pprof(t.Context(), time.Millisecond)
-	for isProfiling(err) {
-		p, err = c.Pprof(t.Context(), time.Millisecond)
-	}
+	testbed.Await(t, time.Minute, "the first profile ends", func() bool {
+		if isProfiling(err) {
+			p, err = c.Pprof(t.Context(), time.Millisecond)
+		}
+		return !isProfiling(err)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
