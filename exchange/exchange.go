@@ -183,7 +183,7 @@ type Exchange struct {
 	offers          offers
 	publicProviders publicProviders
 	changed         changed
-	states          *stateCache
+	states          stateCache
 	idle            sync.Pool    // of *outgoing
 	buffers         recycle.Pool // of inbound messages
 	asked           sync.Map     // the connected peers that were asked for a block over bitswap

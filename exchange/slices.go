@@ -21,9 +21,12 @@ import (
 const statesMax = 1024
 
 // stateCache spares a hash of the leaf for each slice. It holds no content: the store alone decides what can be served.
-type stateCache = lru.Cache[cid.Cid, []midstate.State]
+type stateCache interface {
+	Add(cid.Cid, []midstate.State) (evicted bool)
+	Get(cid.Cid) ([]midstate.State, bool)
+}
 
-func newStateCache() *stateCache {
+func newStateCache() stateCache {
 	cache, _ := lru.New[cid.Cid, []midstate.State](statesMax) // it fails only without a size
 	return cache
 }

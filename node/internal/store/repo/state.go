@@ -131,14 +131,15 @@ func (s *State) Erase(_ context.Context, prefixes []string) error {
 // Reclaim gives back the space of the deleted keys that begin with one of the prefixes, if the disk has the room for
 // that. Other writes wait meanwhile.
 func (s *State) Reclaim(_ context.Context, prefixes []string) error {
-	return s.shrink(func(db *statedb.DB) error { return db.Reclaim(prefixes) })
+	return shrink(s.db, func(db *statedb.DB) error { return db.Reclaim(prefixes) })
 }
 
 // Tidy is Reclaim for all keys, if the state is small.
-func (s *State) Tidy() error { return s.shrink((*statedb.DB).Tidy) }
+func (s *State) Tidy() error { return shrink(s.db, (*statedb.DB).Tidy) }
 
-func (s *State) shrink(reclaim func(*statedb.DB) error) error {
-	db, ok := s.db.(*statedb.DB)
+// shrink is no method, because every user of a State would then compile Pebble's generic types again.
+func shrink(state database, reclaim func(*statedb.DB) error) error {
+	db, ok := state.(*statedb.DB)
 	if !ok {
 		return nil // the migration does that
 	}
