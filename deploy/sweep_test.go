@@ -43,7 +43,7 @@ func TestSweepManifests(t *testing.T) {
 func TestSweepCommands(t *testing.T) {
 	testbed.Long(t)
 	bin, volume := t.TempDir(), t.TempDir()
-	if _, err := process.Run(t.Context(), process.Command{Path: "go", Args: []string{"build", "-o", bin, "../testground"}}); err != nil {
+	if _, err := process.Run(t.Context(), process.Command{Path: "go", Args: []string{"build", "-ldflags=-w", "-o", bin, "../testground"}}); err != nil {
 		t.Fatal(err)
 	}
 	all := sweepObjects(t)

@@ -100,7 +100,7 @@ func (b Bug) Build(ctx context.Context, root, dir string) (binary string, err er
 // RunTest runs the mistake's test in the module in root, with the mistake by way of dir, or without
 // it if dir is empty. It returns what a test that fails has said, and nothing of one that passes.
 func (b Bug) RunTest(ctx context.Context, root, dir string, flags ...string) (said string, err error) {
-	args := []string{"test", "-count=1"}
+	args := []string{"test", "-tags=campaign", "-count=1"}
 	if dir != "" {
 		overlay, err := b.overlay(root, dir)
 		if err != nil {

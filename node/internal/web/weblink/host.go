@@ -101,7 +101,7 @@ func (s *server) lease(from peer.ID, request leaseRequest) error {
 		}
 		// These fields are unsigned. They could make the host dial any address, or join the public network.
 		t.Peer, t.Internet = peer.AddrInfo{ID: from}, false
-		links[keyOf(t.Secret, from)] = hosted{t, site.NewQuota(), newReporter(s.o, t), time.Unix(request.Dates[t.Secret.ID()], 0)}
+		links[KeyOf(t.Secret, from)] = hosted{t, site.NewQuota(), newReporter(s.o, t), time.Unix(request.Dates[t.Secret.ID()], 0)}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

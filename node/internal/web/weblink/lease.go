@@ -54,7 +54,7 @@ func (s *Sender) AddHosted(ctx context.Context, secret ticket.Secret, host peer.
 		return "", err
 	}
 	_, err = s.Renew(ctx, host, addr)
-	return origin + site.Path(keyOf(secret, s.o.Host.ID())), err
+	return origin + site.Path(KeyOf(secret, s.o.Host.ID())), err
 }
 
 // Renew sends a host its links, which may be none, and returns their origin.

@@ -42,7 +42,7 @@ func proofOf(b block.Block, sender peer.ID) []byte {
 func (s *Sender) provePossession(ctx context.Context, stream network.Stream, request []byte) []byte {
 	secret := ticket.Secret(request)
 	_, c, err := cid.CidFromBytes(request[len(secret):])
-	if _, hosts := s.record(keyOf(secret, stream.Conn().RemotePeer())); hosts && err == nil && s.o.Holders.Gives(ctx, secret, c) {
+	if _, hosts := s.record(KeyOf(secret, stream.Conn().RemotePeer())); hosts && err == nil && s.o.Holders.Gives(ctx, secret, c) {
 		if b, err := s.o.Local.Get(ctx, c); err == nil {
 			return proofOf(b, s.o.Host.ID())
 		}

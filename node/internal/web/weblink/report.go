@@ -80,7 +80,7 @@ func (r *reporter) send() error {
 func (s *Sender) takeReport(_ context.Context, from peer.ID, news report) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r, known := s.records[keyOf(news.Secret, from)]
+	r, known := s.records[KeyOf(news.Secret, from)]
 	if !known {
 		return nil, errNotHosted
 	}
@@ -110,7 +110,7 @@ func (s *Sender) Links() (links []Link) {
 		}
 		l := Link{Root: t.Root, Ticket: r.Secret.ID(), Host: r.Host, URL: site.Path(r.name()), Visits: r.visits.List()}
 		if r.Host != "" {
-			l.URL = r.Origin + site.Path(keyOf(r.Secret, s.o.ID))
+			l.URL = r.Origin + site.Path(KeyOf(r.Secret, s.o.ID))
 			l.Visits = s.visitsAtHost(r)
 		}
 		links = append(links, l)

@@ -42,7 +42,7 @@ type Record struct {
 }
 
 // name differs for each host of a ticket. For a local link it is the key.
-func (r Record) name() string { return keyOf(r.Secret, r.Host) }
+func (r Record) name() string { return KeyOf(r.Secret, r.Host) }
 
 // date is the time of a link's archive entries, so it must never change.
 func (r Record) date() time.Time { return cmp.Or(r.First, r.Created) }

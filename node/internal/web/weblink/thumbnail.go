@@ -27,7 +27,7 @@ func (s *server) askThumbnail(ctx context.Context, t ticket.Ticket, file cid.Cid
 }
 
 func (s *Sender) giveThumbnail(ctx context.Context, from peer.ID, r thumbnailRequest) ([]byte, error) {
-	_, hosts := s.record(keyOf(r.Secret, from))
+	_, hosts := s.record(KeyOf(r.Secret, from))
 	if !hosts || !r.File.Defined() || !s.o.Holders.Gives(ctx, r.Secret, r.File) {
 		return nil, errNotHosted
 	}

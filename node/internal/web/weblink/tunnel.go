@@ -44,7 +44,7 @@ func (s *Sender) OpenTunnel(ctx context.Context, key string, host peer.ID, addr 
 	if _, err := conn.Write(secret[:]); err != nil {
 		return nil, "", errors.Join(err, conn.Close())
 	}
-	return conn, origin + webupload.Path(keyOf(secret, s.o.ID)), nil
+	return conn, origin + webupload.Path(KeyOf(secret, s.o.ID)), nil
 }
 
 // carry serves a tunnel of a listed peer.
@@ -67,7 +67,7 @@ func (s *server) carry(stream network.Stream) {
 	ctx, cancel := s.o.Life.Bind(context.Background())
 	defer cancel()
 	permit := func(size int) error { return s.bandwidth.WaitN(ctx, size) } // a frame of yamux is smaller than the burst
-	s.uploads.Carry(keyOf(secret, from), pacedConn{conn, permit})
+	s.uploads.Carry(KeyOf(secret, from), pacedConn{conn, permit})
 }
 
 // pacedConn asks for permission before each write.

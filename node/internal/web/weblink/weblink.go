@@ -73,9 +73,9 @@ type Options struct {
 	Open func(ctx context.Context, t ticket.Ticket) (site.Content, error)
 }
 
-// keyOf returns the key of a link, which does not reveal the ticket. The sender's ID keeps another holder of the
+// KeyOf returns the key of a link, which does not reveal the ticket. The sender's ID keeps another holder of the
 // ticket from taking over a link at a host. It is empty for the local network.
-func keyOf(secret ticket.Secret, sender peer.ID) string {
+func KeyOf(secret ticket.Secret, sender peer.ID) string {
 	mac := hmac.New(sha256.New, secret[:])
 	mac.Write([]byte("p2pnode web link\x00" + sender))
 	return strings.ToLower(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(mac.Sum(nil)[:16]))

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package model
 
 import (
@@ -174,7 +176,7 @@ func (r *runner) check(t *testing.T, s script) int {
 			return true
 		})
 	}
-	t.Errorf("step %d violates %q: %s\nreplay:\n\tgo test ./testground/internal/campaign/model -run TestModel -model.shrink -model.script '%s'",
+	t.Errorf("step %d violates %q: %s\nreplay:\n\tgo test -tags campaign ./testground/internal/campaign/model -run TestModel -model.shrink -model.script '%s'",
 		len(done), v.invariant, v.detail, done)
 	return len(done)
 }

@@ -1,3 +1,0 @@
-package weblink
-
-var KeyOf = keyOf
