@@ -199,7 +199,7 @@ web:
 browsers: OUT = $(CURDIR)/dist/browsers
 browsers:
 	$(GO) build -o $(OUT)/ ./cmd/p2pnode
-	$(GO) -C testground/internal/campaign/interop build -o $(OUT)/ github.com/ipfs/kubo/cmd/ipfs
+	$(GO) -C testground/internal/bench/external/kubo build -o $(OUT)/ github.com/ipfs/kubo/cmd/ipfs
 	set -e; for page in examples/browser testground/internal/campaign/weblinks/testdata/helia; do \
 		npm ci --prefix $$page --ignore-scripts --no-audit --no-fund; npm run --prefix $$page build -- --outdir=$(OUT)/pages; \
 	done
@@ -208,7 +208,7 @@ browsers:
 
 # Real Kubo peers, built by Go from a module of their own.
 interop:
-	cd testground/internal/campaign/interop && $(GO) test -count=1 -timeout 15m $(SIZE) .
+	$(GO) test -count=1 -timeout 15m $(SIZE) ./testground/internal/campaign/interop -interop
 
 # Crashes, power cuts, flipped bits, full disks: the full counts.
 durability:

@@ -44,6 +44,8 @@ type Command struct {
 	// elsewhere it has no effect). That thread must be locked to its goroutine, as a Thread is, because the runtime
 	// may end others.
 	Tied bool
+	// Group kills the descendants of the process when it ends, such as a script's background jobs (Unix).
+	Group bool
 }
 
 func (c Command) cmd(ctx context.Context) *exec.Cmd {
@@ -91,6 +93,9 @@ func Code(err error) int {
 	return -1
 }
 
+// ErrStillRunning reports a process that Stop had to kill.
+var ErrStillRunning = errors.New("still running")
+
 var errEnded = errors.New("the process has ended")
 
 // Process is a running program.
@@ -110,6 +115,11 @@ func Start(ctx context.Context, c Command) (*Process, error) {
 	if c.Stdout != nil {
 		p.cmd.Stdout = c.Stdout
 	}
+	killGroup := func() {}
+	if c.Group {
+		killGroup = leadGroup(p.cmd)
+	}
+
 	start := p.cmd.Start
 	if c.On != nil {
 		start = func() error { return c.On(p.cmd.Start) }
@@ -120,6 +130,7 @@ func Start(ctx context.Context, c Command) (*Process, error) {
 	go func() {
 		defer close(p.done)
 		p.err = p.exit(p.cmd.Wait())
+		killGroup()
 	}()
 	return p, nil
 }
@@ -184,7 +195,7 @@ func (p *Process) Stop() error {
 		return p.err
 	case <-time.After(stopMax):
 		p.Kill()
-		return fmt.Errorf("stop %s: still running after %s", p.command, stopMax)
+		return fmt.Errorf("stop %s: %w after %s", p.command, ErrStillRunning, stopMax)
 	}
 }
 
@@ -210,6 +221,12 @@ func (p *Process) Await(ctx context.Context, match func(line string) bool) (stri
 			return "", fmt.Errorf("await a line of %s: %w\n%s", p.command, context.Cause(ctx), p.Tail())
 		}
 	}
+}
+
+// Output returns all kept lines of the process's output.
+func (p *Process) Output() string {
+	all, _, _ := p.out.from(0)
+	return strings.Join(all, "\n")
 }
 
 // Tail returns the last lines of the process's output.

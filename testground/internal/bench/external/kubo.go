@@ -28,18 +28,26 @@ type Kubo struct {
 	gateway          string
 }
 
-// BuildKubo builds Kubo into a folder, and returns its path. The current folder must be in this module.
-// Kubo is built in a module of its own, with the dependencies that it was released with.
-func BuildKubo(ctx context.Context, dir string) (binary string, err error) {
+// KuboModule returns the folder of the module that pins Kubo with the dependencies of its release. The current folder
+// must be in p2pnode's module.
+func KuboModule(ctx context.Context) (string, error) {
 	root, err := process.ModuleRoot(ctx)
 	if err != nil {
 		return "", err
 	}
+	return filepath.Join(root, "testground", "internal", "bench", "external", "kubo"), nil
+}
+
+// BuildKubo builds the Kubo of KuboModule into a folder, and returns its path.
+func BuildKubo(ctx context.Context, dir string) (binary string, err error) {
+	module, err := KuboModule(ctx)
+	if err != nil {
+		return "", err
+	}
+
 	binary = filepath.Join(dir, "ipfs")
-	_, err = process.Run(ctx, process.Command{
-		Path: "go", Args: []string{"build", "-o", binary, "github.com/ipfs/kubo/cmd/ipfs"},
-		Dir: filepath.Join(root, "testground", "internal", "campaign", "interop"),
-	})
+	args := []string{"build", "-ldflags=-w", "-o", binary, "github.com/ipfs/kubo/cmd/ipfs"}
+	_, err = process.Run(ctx, process.Command{Path: "go", Args: args, Dir: module})
 	return binary, err
 }
 

@@ -3,12 +3,11 @@
 package durability_test
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -55,10 +54,8 @@ func testMain(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	*binaryFlag = filepath.Join(dir, "p2pnode")
-	build := exec.Command("go", "build", "-o", *binaryFlag, "github.com/p2pnode/p2pnode/cmd/p2pnode")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build p2pnode: %v\n%s", err, out)
+	if *binaryFlag, err = process.Build(context.Background(), dir); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return m.Run()

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package interop_test
 
 import (
@@ -9,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 // TestCAR exports from one and imports in the other; they are never connected.
@@ -26,9 +30,9 @@ func TestCAR(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer f.Close()
-				export := from.command(t.Context(), append(append([]string{}, from.words.carExport...), cid)...)
+				export := from.Command(append(append([]string{}, from.words.carExport...), cid)...)
 				export.Stdout = f
-				if err := export.Run(); err != nil {
+				if _, err := process.Run(t.Context(), export); err != nil {
 					t.Fatal(err)
 				}
 				to.do(t, to.words.carImport, car)

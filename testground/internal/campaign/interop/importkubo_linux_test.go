@@ -1,3 +1,5 @@
+//go:build campaign
+
 package interop_test
 
 import (
@@ -6,7 +8,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"flag"
-	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -18,6 +19,10 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 var (
@@ -27,30 +32,21 @@ var (
 
 // stoppedKubo makes a Kubo repo, and returns its offline client and its folder.
 func stoppedKubo(t *testing.T, profiles string) (*peer, string) {
-	dir := filepath.Join(t.TempDir(), "kubo")
-	k := &peer{name: "kubo", binary: *kuboBinary, args: []string{"--offline"}, env: []string{"IPFS_PATH=" + dir, "IPFS_TELEMETRY=off"}}
+	k := kuboClient(t, "kubo", "--offline")
 	k.run(t, "init", "--profile", profiles)
-	return k, dir
-}
-
-// stoppedOurs returns the client of a repo that does not exist yet.
-func stoppedOurs(t *testing.T) *peer {
-	return &peer{name: "p2pnode", binary: *ourBinary, args: []string{"--repo", filepath.Join(t.TempDir(), "repo")}}
+	return k, k.repo
 }
 
 // exits checks the exit code of a command, and that it prints the words.
 func (p *peer) exits(t *testing.T, code int, words string, args ...string) {
 	t.Helper()
-	cmd := p.command(t.Context(), args...)
-	if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), words) {
-		t.Fatalf("%s: %v: exit code %d, want %d and %q:\n%s", p.name, args, cmd.ProcessState.ExitCode(), code, words, out)
-	}
-}
-
-func mustDo(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
+	var stdout strings.Builder
+	command := p.Command(args...)
+	command.Stdout = &stdout
+	running := must.Get(process.Start(t.Context(), command))
+	got := process.Code(running.Wait())
+	if out := stdout.String() + running.Output(); got != code || !strings.Contains(out, words) {
+		t.Fatalf("%s: %v: exit code %d, want %d and %q:\n%s", p.name, args, got, code, words, out)
 	}
 }
 
@@ -59,7 +55,7 @@ func mustDo(t *testing.T, err error) {
 func freeze(t *testing.T, dir string) (check func()) {
 	contents := func() map[string][32]byte {
 		sums := make(map[string][32]byte)
-		mustDo(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		must.Succeed(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 			data, _ := os.ReadFile(path) // none for a folder
 			sums[path] = sha256.Sum256(data)
 			return err
@@ -71,13 +67,13 @@ func freeze(t *testing.T, dir string) (check func()) {
 		all := make(map[string][3]syscall.Timespec)
 		for path := range before {
 			var s syscall.Stat_t
-			mustDo(t, syscall.Stat(path, &s))
+			must.Succeed(t, syscall.Stat(path, &s))
 			all[path] = [3]syscall.Timespec{s.Atim, s.Mtim, s.Ctim}
 		}
 		return all
 	}
 	for path := range before {
-		mustDo(t, os.Chtimes(path, time.Unix(1, 0), time.Time{}))
+		must.Succeed(t, os.Chtimes(path, time.Unix(1, 0), time.Time{}))
 	}
 	then := times()
 	return func() {
@@ -104,8 +100,8 @@ func pinnedCIDs(listing string) (cids []string) {
 
 func TestImportTakesKubosPlace(t *testing.T) {
 	kubo, ours := startKubo(t, "kubo", profileOld), stoppedOurs(t)
-	dir, file := strings.TrimPrefix(kubo.env[0], "IPFS_PATH="), filepath.Join(t.TempDir(), "file")
-	mustDo(t, os.WriteFile(file, []byte(strings.Repeat("text\n", 200_000)), 0o600))
+	dir, file := kubo.repo, filepath.Join(t.TempDir(), "file")
+	must.Succeed(t, os.WriteFile(file, []byte(strings.Repeat("text\n", 200_000)), 0o600))
 	root := kubo.run(t, "add", "-Q", "--pin-name", "my file", file)
 	kubo.run(t, "files", "write", "-e", "-p", "/a/written", file)
 	name := kubo.run(t, "key", "gen", "--type", "rsa", "blog")
@@ -113,9 +109,10 @@ func TestImportTakesKubosPlace(t *testing.T) {
 	id, folder := kubo.run(t, "id", "-f", "<id>"), kubo.run(t, "files", "stat", "--hash", "/")
 	ours.exits(t, 11, "ipfs shutdown", "import-kubo", dir)
 	kubo.run(t, "shutdown")
-	for _, err := os.Stat(filepath.Join(dir, "repo.lock")); err == nil && t.Context().Err() == nil; _, err = os.Stat(filepath.Join(dir, "repo.lock")) {
-		time.Sleep(bootDelay) // Kubo removes the file last
-	}
+	testbed.Await(t, readyMax, "Kubo removes its lock", func() bool {
+		_, err := os.Stat(filepath.Join(dir, "repo.lock"))
+		return err != nil
+	})
 
 	unchanged := freeze(t, dir)
 	ours.exits(t, 0, `"pins":2`, "import-kubo", "--identity", "--json", dir)
@@ -136,7 +133,7 @@ func TestImportTakesKubosPlace(t *testing.T) {
 func TestImportKeepsAPrivateSwarmPrivate(t *testing.T) {
 	_, dir := stoppedKubo(t, "test")
 	key := "/key/swarm/psk/1.0.0/\n/base16/\n" + strings.Repeat("5a", 32) + "\n"
-	mustDo(t, os.WriteFile(filepath.Join(dir, "swarm.key"), []byte(key), 0o600))
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "swarm.key"), []byte(key), 0o600))
 	used := stoppedOurs(t)
 	used.run(t, "add", filepath.Join(dir, "version"))
 	used.exits(t, 13, "private swarm", "import-kubo", dir)
@@ -206,44 +203,42 @@ func writeManyFiles(out io.Writer, count, size int) error {
 // The full size: -import.size 2048 -import.pins 10000.
 func TestImportSurvivesAKill(t *testing.T) {
 	kubo, dir := stoppedKubo(t, "test")
-	fill := kubo.command(t.Context(), "dag", "import", "--silent")
+	fill := kubo.Command("dag", "import", "--silent")
 	car, w := io.Pipe()
 	go func() { w.CloseWithError(writeManyFiles(w, *importPins, *importMiB<<20 / *importPins + 1)) }()
 	fill.Stdin = car
-	if out, err := fill.CombinedOutput(); err != nil {
+	if out, err := process.Run(t.Context(), fill); err != nil {
 		t.Fatalf("dag import: %v\n%.2000s", err, out)
 	}
 	want := pinnedCIDs(kubo.run(t, "pin", "ls", "--type", "recursive"))
 	unchanged, ours := freeze(t, dir), stoppedOurs(t)
 
-	first := ours.command(t.Context(), "import-kubo", "--json", dir)
-	events, err := first.StdoutPipe()
-	mustDo(t, err)
-	mustDo(t, first.Start())
+	first := ours.Start("import-kubo", "--json", dir)
 	var progress struct{ Pins, Bytes int }
-	for lines := bufio.NewScanner(events); progress.Pins < *importPins/3 && lines.Scan(); {
-		mustDo(t, json.Unmarshal(lines.Bytes(), &progress))
-	}
-	first.Process.Kill()
-	if first.Wait(); first.ProcessState.Exited() {
-		t.Fatalf("the import ended with %v before the kill", first.ProcessState)
+	_, err := first.Await(t.Context(), func(line string) bool {
+		if strings.HasPrefix(line, "{") { // the other lines are its log
+			must.Succeed(t, json.Unmarshal([]byte(line), &progress))
+		}
+		return progress.Pins >= *importPins/3
+	})
+	must.Succeed(t, err)
+	first.Kill()
+	if code := process.Code(first.Wait()); code >= 0 {
+		t.Fatalf("the import ended with exit code %d before the kill", code)
 	}
 
-	second := ours.command(t.Context(), "import-kubo", "--json", dir)
-	out, err := second.Output()
-	mustDo(t, err)
+	out, err := process.Run(t.Context(), ours.Command("import-kubo", "--json", dir))
+	must.Succeed(t, err)
 	var result struct {
 		Bytes, Pins int
 		Present     int `json:"pins_present"`
 	}
-	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-	mustDo(t, json.Unmarshal([]byte(lines[len(lines)-1]), &result))
+	lines := strings.Split(strings.TrimSpace(out), "\n")
+	must.Succeed(t, json.Unmarshal([]byte(lines[len(lines)-1]), &result))
 	if result.Present < progress.Pins || result.Pins+result.Present != len(want) || result.Bytes+progress.Bytes > *importMiB<<20*101/100 {
 		t.Errorf("after a kill at %+v the result is %+v", progress, result)
 	}
-	t.Logf("killed at %+v; then %+v; CPU time %s; peak memory %s", progress, result,
-		first.ProcessState.UserTime()+first.ProcessState.SystemTime()+second.ProcessState.UserTime()+second.ProcessState.SystemTime(),
-		fmt.Sprint(second.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10, " MiB"))
+	t.Logf("killed at %+v; then %+v", progress, result)
 	unchanged()
 	if got := pinnedCIDs(ours.run(t, "pin", "ls")); len(want) < *importPins || !slices.Equal(got, want) {
 		t.Errorf("%d pins are here, and Kubo has %d", len(got), len(want))

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package interop_test
 
 import (
@@ -9,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 )
 
 // TestMDNS puts both programs on a LAN without internet and tells neither of the other.
@@ -19,14 +20,7 @@ func TestMDNS(t *testing.T) {
 	// A bootstrap peer that is not there replaces those of the public network.
 	ours := startOurs(t, "ours", profileNew, "--no-mdns=false", "--network", "ipfs", "--listen", "/ip4/192.168.7.1/tcp/4101",
 		"--bootstrap", "/ip4/192.168.7.1/tcp/1/p2p/12D3KooWP5uFkx4iG5x5sLEGqmbKqraT9it3uGQeEqWGvVQYiZrX")
-	late := time.After(readyMax)
-	for look := time.Tick(bootDelay); !strings.Contains(ours.run(t, "peers", "ls"), filepath.Base(kubo.addr)); {
-		select {
-		case <-look:
-		case <-late:
-			t.Fatalf("not connected after %s", readyMax)
-		}
-	}
+	ours.awaitOutput(t, filepath.Base(kubo.addr), "peers", "ls")
 	for _, pair := range [][2]*peer{{kubo, ours}, {ours, kubo}} {
 		from, to := pair[0], pair[1]
 		path := filepath.Join(t.TempDir(), "content")
@@ -59,18 +53,7 @@ func TestPrivateSwarm(t *testing.T) {
 		if from == theirs {
 			from.run(t, "routing", "provide", root)
 		}
-		finds := func() bool {
-			out, _ := to.command(t.Context(), append(search[to], root)...).Output() // it fails until the record has arrived
-			return strings.Contains(string(out), filepath.Base(from.addr))
-		}
-		late := time.After(readyMax)
-		for look := time.Tick(bootDelay); !finds(); {
-			select {
-			case <-look:
-			case <-late:
-				t.Fatalf("%s has not found %s after %s", to.name, from.name, readyMax)
-			}
-		}
+		to.awaitOutput(t, filepath.Base(from.addr), append(search[to], root)...)
 		sameTree(t, to.fetch(t, root), path)
 	}
 }

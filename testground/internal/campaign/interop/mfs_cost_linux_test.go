@@ -1,3 +1,5 @@
+//go:build campaign
+
 package interop_test
 
 import (
@@ -7,10 +9,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
-	"unsafe"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 var (
@@ -19,14 +22,7 @@ var (
 )
 
 // cpu returns the CPU time of the daemon.
-func (p *peer) cpu(t *testing.T) time.Duration {
-	var now syscall.Timespec
-	clock := uintptr(^p.pid<<3 | 2) // as clock_getcpuclockid makes it
-	if _, _, err := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, clock, uintptr(unsafe.Pointer(&now)), 0); err != 0 {
-		t.Fatal(err)
-	}
-	return time.Duration(now.Nano())
-}
+func (p *peer) cpu() time.Duration { return must.Get(process.CPUTime(p.pid)) }
 
 // written returns the bytes that the daemon has sent to the disk.
 func (p *peer) written(t *testing.T) (size int64) {
@@ -61,7 +57,7 @@ func newCopier(t *testing.T, daemon *peer, addr string, flush bool) *copier {
 }
 
 func newOurCopier(t *testing.T, flush bool) *copier {
-	ours := &peer{name: "p2pnode", binary: *ourBinary, args: []string{"--repo", filepath.Join(t.TempDir(), "repo")}}
+	ours := stoppedOurs(t)
 	return newCopier(t, ours, filesClient(t, ours).addr, flush)
 }
 
@@ -87,13 +83,13 @@ func compareCopies(t *testing.T, count int, a, b *copier) (costA, costB time.Dur
 	const turn = 10 // copies; all but the first find the processor's caches warm
 	finish := func(c *copier, cpu time.Duration, written int64) time.Duration {
 		c.call("flush")
-		cost := c.daemon.cpu(t) - cpu
+		cost := c.daemon.cpu() - cpu
 		mib := float64(c.daemon.written(t)-written) / (1 << 20)
 		t.Logf("%-7s copies %4d to %4d: %6.2f s of CPU, %6.1f MiB written", c.daemon.name, c.copies-count, c.copies, cost.Seconds(), mib)
 		return cost
 	}
-	cpuA, writtenA := a.daemon.cpu(t), a.daemon.written(t)
-	cpuB, writtenB := b.daemon.cpu(t), b.daemon.written(t)
+	cpuA, writtenA := a.daemon.cpu(), a.daemon.written(t)
+	cpuB, writtenB := b.daemon.cpu(), b.daemon.written(t)
 	for left := count; left > 0; left -= turn {
 		a.copy(min(turn, left))
 		b.copy(min(turn, left))

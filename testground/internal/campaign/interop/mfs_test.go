@@ -1,3 +1,5 @@
+//go:build campaign
+
 package interop_test
 
 import (
@@ -21,13 +23,15 @@ func filesClient(t *testing.T, ours *peer) *peer {
 	if port == nil {
 		t.Fatalf("the daemon printed no address of the RPC:\n%s", printed)
 	}
-	return &peer{name: "ipfs --api", binary: *kuboBinary, addr: "/ip4/127.0.0.1/tcp/" + port[1], args: []string{"--api", "/ip4/127.0.0.1/tcp/" + port[1]},
-		env: []string{"IPFS_PATH=" + t.TempDir(), "IPFS_TELEMETRY=off"}}
+	addr := "/ip4/127.0.0.1/tcp/" + port[1]
+	client := kuboClient(t, "ipfs --api", "--api", addr)
+	client.addr = addr
+	return client
 }
 
 // filesAddr returns the multiaddr of Kubo's RPC.
 func filesAddr(t *testing.T, kubo *peer) string {
-	api, err := os.ReadFile(filepath.Join(strings.TrimPrefix(kubo.env[0], "IPFS_PATH="), "api"))
+	api, err := os.ReadFile(filepath.Join(kubo.repo, "api"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +82,7 @@ rm?arg=/a rm?arg=/a/f rm?arg=/none rm?arg=/none/x&force=true rm?arg=/n&arg=/x/&r
 
 func TestMFSAnswersAsKuboDoes(t *testing.T) {
 	kubo := startKubo(t, "kubo", "test") // no Import setting, which would override the options
-	ours := filesClient(t, &peer{name: "p2pnode", binary: *ourBinary, args: []string{"--repo", filepath.Join(t.TempDir(), "repo")}})
+	ours := filesClient(t, stoppedOurs(t))
 	calls := strings.Fields(mfsCalls)
 	// Long names shard a folder at 65 entries. Within one entry of that size Kubo shards it or not, depending on which
 	// entries it has in memory, so the calls that pass it have the mark "~" and their roots are not compared.

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package interop_test
 
 import (
@@ -9,7 +11,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 // enterLoopback moves the test, and the programs it starts, into a network namespace that has only loopback.
@@ -36,23 +41,6 @@ func startInDHT(t *testing.T, settings ...[2]string) (theirs, ours *peer) {
 	}
 	hub := kubo("hub", "[]")
 	return kubo("kubo", fmt.Sprintf("[%q]", hub.addr)), startOurs(t, "ours", profileNew, "--network", "ipfs", "--bootstrap", hub.addr)
-}
-
-// awaitOutput repeats a command until it prints a text.
-func (p *peer) awaitOutput(t *testing.T, text string, args ...string) {
-	t.Helper()
-	late := time.After(readyMax)
-	for look := time.Tick(4 * bootDelay); ; {
-		out, _ := p.command(t.Context(), args...).CombinedOutput()
-		if strings.Contains(string(out), text) {
-			return
-		}
-		select {
-		case <-look:
-		case <-late:
-			t.Fatalf("%s: %s printed %q, want %q", p.name, strings.Join(args, " "), out, text)
-		}
-	}
 }
 
 // TestNames has each program resolve the other's names through the DHT, and take over its keys.
@@ -104,15 +92,13 @@ func TestNames(t *testing.T) {
 func TestPubsub(t *testing.T) {
 	enterLoopback(t)
 	kubo, ours := startInDHT(t, [2]string{"Pubsub.Enabled", "true"})
-	heard := make(map[*peer]*syncBuffer)
+	heard := t.TempDir()
 	for _, p := range []*peer{kubo, ours} {
-		heard[p] = new(syncBuffer)
-		sub := p.command(t.Context(), "pubsub", "sub", "news/ü")
-		sub.Stdout = heard[p]
-		if err := sub.Start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { sub.Wait() })
+		messages := must.Get(os.Create(filepath.Join(heard, p.name)))
+		defer messages.Close()
+		sub := p.Command("pubsub", "sub", "news/ü")
+		sub.Stdout = messages
+		t.Cleanup(must.Get(process.Start(t.Context(), sub)).Kill)
 		p.awaitOutput(t, "news/ü", "pubsub", "ls")
 	}
 	for from, to := range map[*peer]*peer{kubo: ours, ours: kubo} {
@@ -125,14 +111,10 @@ func TestPubsub(t *testing.T) {
 				t.Fatal(err)
 			}
 			from.run(t, "pubsub", "pub", "news/ü", path)
-			late := time.After(readyMax)
-			for look := time.Tick(bootDelay); !strings.Contains(heard[to].String(), text); {
-				select {
-				case <-look:
-				case <-late:
-					t.Fatalf("%s has not got %d bytes from %s", to.name, len(text), from.name)
-				}
-			}
+			testbed.Await(t, readyMax, fmt.Sprintf("%s gets %d bytes from %s", to.name, len(text), from.name), func() bool {
+				messages := must.Get(os.ReadFile(filepath.Join(heard, to.name)))
+				return strings.Contains(string(messages), text)
+			})
 		}
 	}
 }

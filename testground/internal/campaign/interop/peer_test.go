@@ -1,25 +1,26 @@
+//go:build campaign
+
 package interop_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 const (
 	readyMax   = 60 * time.Second
 	commandMax = 90 * time.Second // for one command of a client
-	stopMax    = 20 * time.Second
-	bootDelay  = 50 * time.Millisecond // between looks at what a daemon printed
 )
 
 // Profiles under which both make the same CIDs.
@@ -28,17 +29,31 @@ const (
 	profileOld = "unixfs-v0-2015"
 )
 
-// peer is a running daemon and its client. The two programs differ in the words of their commands.
+// peer is a repo of either program, with its client and any daemon. The programs differ in the words of their commands.
 type peer struct {
+	process.Machine
 	name    string
+	repo    string
 	profile string
 	addr    string // multiaddr with the peer's ID
 	gateway string
-	binary  string
-	args    []string // before every command of the client
-	env     []string
 	words   words
 	pid     int // of the daemon
+}
+
+// stoppedOurs returns the client of a repo that does not exist yet.
+func stoppedOurs(t *testing.T) *peer {
+	p := &peer{name: "p2pnode", repo: filepath.Join(t.TempDir(), "repo")}
+	p.Machine = process.Machine{T: t, Program: []string{*ourBinary, "--repo", p.repo}, Patience: commandMax}
+	return p
+}
+
+// kuboClient is stoppedOurs for Kubo, with flags that precede each command.
+func kuboClient(t *testing.T, name string, flags ...string) *peer {
+	p := &peer{name: name, repo: filepath.Join(t.TempDir(), "repo")}
+	env := func(string) []string { return []string{"IPFS_PATH=" + p.repo, "IPFS_TELEMETRY=off"} }
+	p.Machine = process.Machine{T: t, Program: append([]string{*kuboBinary}, flags...), Env: env, Patience: commandMax}
+	return p
 }
 
 // words are the commands of a client that both programs have under different names.
@@ -49,7 +64,9 @@ type words struct {
 // startOurs starts a p2pnode daemon.
 func startOurs(t *testing.T, name, profile string, more ...string) *peer {
 	t.Helper()
-	p := &peer{name: name, profile: profile, binary: *ourBinary, args: []string{"--repo", filepath.Join(t.TempDir(), "repo")}}
+	p := stoppedOurs(t)
+	p.name = name
+	p.profile = profile
 	p.words = words{
 		add:       []string{"add", "-q", "--profile", profile},
 		hash:      []string{"add", "-q", "--only-hash", "--profile", profile},
@@ -79,8 +96,8 @@ func startKubo(t *testing.T, name, profile string, settings ...[2]string) *peer 
 // startPrivateKubo is startKubo with the contents of a swarm.key, unless that is empty.
 func startPrivateKubo(t *testing.T, name, profile, swarmKey string, settings ...[2]string) *peer {
 	t.Helper()
-	repo := filepath.Join(t.TempDir(), "repo")
-	p := &peer{name: name, profile: profile, binary: *kuboBinary, env: []string{"IPFS_PATH=" + repo, "IPFS_TELEMETRY=off"}}
+	p := kuboClient(t, name)
+	p.profile = profile
 	p.words = words{
 		add:       []string{"add", "-Q", "-r"},
 		hash:      []string{"add", "-Q", "-r", "-n"},
@@ -95,12 +112,12 @@ func startPrivateKubo(t *testing.T, name, profile, swarmKey string, settings ...
 		p.run(t, "config", "--json", s[0], s[1])
 	}
 	if swarmKey != "" {
-		if err := os.WriteFile(filepath.Join(repo, "swarm.key"), []byte(swarmKey), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(p.repo, "swarm.key"), []byte(swarmKey), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	p.daemon(t, "Daemon is ready", "daemon")
-	gateway, err := os.ReadFile(filepath.Join(repo, "gateway"))
+	gateway, err := os.ReadFile(filepath.Join(p.repo, "gateway"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,65 +135,42 @@ func (p *peer) daemon(t *testing.T, ready string, args ...string) string {
 		ctx, cancel = context.WithDeadline(ctx, end.Add(-readyMax/4)) // a test that times out cleans nothing up
 		t.Cleanup(cancel)
 	}
-	cmd := p.command(ctx, args...)
-	var out syncBuffer
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	p.pid = cmd.Process.Pid
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
+	daemon := must.Get(process.Start(ctx, p.Command(args...)))
+	p.pid = daemon.Pid()
 	t.Cleanup(func() {
-		cmd.Process.Signal(syscall.SIGTERM)
-		select {
-		case <-ended:
-		case <-time.After(stopMax):
-			t.Errorf("%s: still running %s after SIGTERM", p.name, stopMax)
-			cmd.Process.Kill()
-			<-ended
+		if err := daemon.Stop(); errors.Is(err, process.ErrStillRunning) {
+			t.Error(err)
 		}
 		if t.Failed() {
-			t.Logf("%s printed:\n%s", p.name, out.String())
+			t.Logf("%s printed:\n%s", p.name, daemon.Output())
 		}
 	})
-	deadline := time.After(readyMax)
-	look := time.NewTicker(bootDelay)
-	defer look.Stop()
-	for {
-		select {
-		case <-look.C:
-			if s := out.String(); strings.Contains("\n"+s, "\n"+ready+"\n") {
-				return s
-			}
-		case err := <-ended:
-			ended <- err
-			t.Fatalf("%s ended: %v", p.name, err)
-		case <-deadline:
-			t.Fatalf("%s: not ready after %s", p.name, readyMax)
-		}
-	}
+
+	starting, cancel := context.WithTimeout(ctx, readyMax)
+	defer cancel()
+	_, err := daemon.Await(starting, func(line string) bool { return line == ready })
+	must.Succeed(t, err)
+	return daemon.Output()
 }
 
-func (p *peer) command(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, p.binary, append(append([]string{}, p.args...), args...)...)
-	cmd.Env = append(os.Environ(), p.env...)
-	return cmd
-}
-
-// run runs a command of the client and returns what it printed, without the last newline.
+// run is Do for any test, since subtests share a peer.
 func (p *peer) run(t *testing.T, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), commandMax)
-	defer cancel()
-	var stderr bytes.Buffer
-	cmd := p.command(ctx, args...)
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s: %s: %v\n%s", p.name, strings.Join(args, " "), errors.Join(ctx.Err(), err), stderr.String())
-	}
-	return strings.TrimSuffix(string(out), "\n")
+	machine := p.Machine
+	machine.T = t
+	return machine.Do(args...)
+}
+
+// awaitOutput repeats a command until it prints a text.
+func (p *peer) awaitOutput(t *testing.T, text string, args ...string) {
+	t.Helper()
+	testbed.Retry(t, readyMax, fmt.Sprintf("%s: %v prints %q", p.name, args, text), func() error {
+		out, err := p.Try(args...)
+		if strings.Contains(out, text) {
+			return nil
+		}
+		return errors.Join(fmt.Errorf("it prints %q", out), err)
+	})
 }
 
 func (p *peer) do(t *testing.T, words []string, arg string) string {
@@ -192,22 +186,4 @@ func (p *peer) fetch(t *testing.T, cid string) string {
 	p.run(t, "pin", "add", cid)
 	p.do(t, append(append([]string{}, p.words.get...), out), cid)
 	return out
-}
-
-// syncBuffer is a buffer that a process writes while a test reads it.
-type syncBuffer struct {
-	mu sync.Mutex // guards b
-	b  bytes.Buffer
-}
-
-func (s *syncBuffer) Write(b []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(b)
-}
-
-func (s *syncBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
 }

@@ -1,3 +1,5 @@
+//go:build campaign
+
 package interop_test
 
 import (
@@ -72,11 +74,11 @@ func TestRPCAnswersAsKuboDoes(t *testing.T) {
 func startRPCPair(t *testing.T) (kubo, ours *rpcSide) {
 	k := startKubo(t, "kubo", "test", [2]string{"Pubsub.Enabled", "true"}, [2]string{"AutoConf.Enabled", "false"}) // no import profile
 	k.run(t, "pin", "rm", "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn")                                        // the empty directory, which its init pins
-	api, err := os.ReadFile(filepath.Join(strings.TrimPrefix(k.env[0], "IPFS_PATH="), "api"))
+	api, err := os.ReadFile(filepath.Join(k.repo, "api"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	daemon := &peer{name: "p2pnode", binary: *ourBinary, args: []string{"--repo", filepath.Join(t.TempDir(), "repo")}}
+	daemon := stoppedOurs(t)
 	client := filesClient(t, daemon)
 	addr := strings.Fields(daemon.run(t, "id"))[1]
 	side := func(api, own, other string) *rpcSide {

@@ -3,14 +3,9 @@
 package manual
 
 import (
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
-
-	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // runPrivateGuide runs all commands of the guide in one shell, with the program in bin.
@@ -23,21 +18,10 @@ func runPrivateGuide(t *testing.T, bin string) {
 	const later = "p2pnode --repo bob doc cat notes /boarding" // the guide says "a moment later"
 	script = strings.Replace(script, later, "until "+later+"; do sleep 0.1; done", 1)
 
-	m := machine{bin: bin, repo: newRepo(t)}
-	m.folder = filepath.Dir(m.repo)
-	out, err := os.Create(filepath.Join(t.TempDir(), "output")) // a pipe would stay open while a daemon runs
-	must.Succeed(t, err)
-	defer out.Close()
-	cmd := m.command(t, script)
-	cmd.Stdout, cmd.Stderr = out, out
-	must.Succeed(t, cmd.Start())
-	if err = cmd.Wait(); err != nil {
-		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the daemons that the script has left
-	}
-	said, _ := os.ReadFile(out.Name())
+	said, err := runScript(newShell(t, bin), script+"wait\n") // for the daemons that it has stopped
 	// Carol reads the same before and after her removal. The phone and the new machine see the surprise.
 	want := `(?s)(\{"days":3,"title":"Trip"\}.*){2}"surprise":"cake".*Seat 12A.*applied 0 edits.*"hotel":"booked","surprise":"cake"`
-	if err != nil || !regexp.MustCompile(want).Match(said) {
+	if err != nil || !regexp.MustCompile(want).MatchString(said) {
 		t.Errorf("error: %v; want %s in the output:\n%s", err, want, said)
 	}
 }

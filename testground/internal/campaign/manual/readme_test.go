@@ -3,22 +3,19 @@
 package manual
 
 import (
-	"bufio"
-	"cmp"
 	"context"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 
 // commandTimeout bounds one command, including its compilation on a busy machine.
@@ -82,68 +79,54 @@ func (u use) run(t *testing.T, bin, script string) {
 		"go run ./cmd/p2pnode", "p2pnode", "go run ", "go run -ldflags=-s ", "go install ", "go install -ldflags=-s ",
 		testCommand+"\n", "", // it is running now; see TestCIRunsTheTestCommand
 	).Replace(script) + u.then
-	m := machine{bin: bin, folder: root, repo: newRepo(t)}
+	shell := newShell(t, bin)
+	shell.Dir = root
 	if first, rest, _ := strings.Cut(script, "\n"); strings.Contains(first, "until Ctrl-C") {
-		script = strings.ReplaceAll(rest, u.placeholder, m.serve(t, first, regexp.MustCompile(u.ready)))
+		script = strings.ReplaceAll(rest, u.placeholder, serve(shell, first, regexp.MustCompile(u.ready)))
 	}
 	if u.elsewhere {
-		m.folder, m.repo = t.TempDir(), newRepo(t)
+		shell = newShell(t, bin)
 	}
-	out, err := m.command(t, script).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), u.want) {
+	out, err := runScript(shell, script)
+	if err != nil || !strings.Contains(out, u.want) {
 		t.Errorf("%s\nerror: %v; want %.40q in the output:\n%s", script, err, u.want, out)
 	}
 }
 
-// A machine is the environment of commands. Its nodes listen on free loopback ports.
-type machine struct{ bin, folder, repo string }
-
-// newRepo avoids t.TempDir, whose path can be too long for the daemon's socket.
-func newRepo(t *testing.T) string {
-	dir, err := os.MkdirTemp("", "readme")
-	must.Succeed(t, err)
+// newShell returns a machine that runs scripts in a new folder and with a new repo. Its nodes listen on free loopback ports.
+func newShell(t *testing.T, bin string) process.Machine {
+	dir := must.Get(os.MkdirTemp("", "readme")) // the path of t.TempDir can be too long for the daemon's socket
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	return filepath.Join(dir, "repo")
-}
 
-// command prepares a script. The end of the test interrupts its process group, as Ctrl-C does.
-func (m machine) command(t *testing.T, script string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
-	t.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, "sh", "-ec", script)
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "P2PNODE_") {
-			cmd.Env = append(cmd.Env, v)
+	program := []string{"env"}
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "P2PNODE_") {
+			program = append(program, "-u", name)
 		}
 	}
-	cmd.Env = append(cmd.Env, "GOBIN="+m.bin, "PATH="+m.bin+":"+os.Getenv("PATH"), "no_proxy=127.0.0.1",
-		"P2PNODE_REPO="+m.repo, "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0", "P2PNODE_MDNS=false", "P2PNODE_GATEWAY=127.0.0.1:0")
-	cmd.Dir = m.folder
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
-	cmd.WaitDelay = time.Minute
-	return cmd
+	program = append(program, "GOBIN="+bin, "PATH="+bin+":"+os.Getenv("PATH"), "TMPDIR="+dir, "no_proxy=127.0.0.1",
+		"P2PNODE_REPO="+filepath.Join(dir, "repo"), "P2PNODE_LISTEN=/ip4/127.0.0.1/tcp/0", "P2PNODE_MDNS=false", "P2PNODE_GATEWAY=127.0.0.1:0")
+	return process.Machine{T: t, Program: append(program, "sh", "-ec"), Dir: dir}
+}
+
+// runScript returns both outputs of a script, and ends the daemons that it has left.
+func runScript(shell process.Machine, script string) (string, error) {
+	ctx, cancel := context.WithTimeout(shell.Context(), commandTimeout)
+	defer cancel()
+	command := shell.Command("exec 2>&1\n" + script)
+	command.Group = true
+	return process.Run(ctx, command)
 }
 
 // serve starts a command that runs until the test ends, and returns the group of ready in its output.
-func (m machine) serve(t *testing.T, line string, ready *regexp.Regexp) string {
-	cmd := m.command(t, "exec "+line)
-	pipe, err := cmd.StdoutPipe()
-	must.Succeed(t, err)
-	cmd.Stderr = cmd.Stdout
-	must.Succeed(t, cmd.Start())
-	t.Cleanup(func() {
-		io.Copy(io.Discard, pipe)
-		cmd.Wait() // its exit status after an interrupt is not the README's subject
-	})
+func serve(shell process.Machine, line string, ready *regexp.Regexp) string {
+	ctx, cancel := context.WithTimeout(shell.Context(), commandTimeout)
+	defer cancel()
 	var out strings.Builder
-	lines := bufio.NewScanner(pipe)
-	for lines.Scan() {
-		out.WriteString(lines.Text() + "\n")
-		if match := ready.FindStringSubmatch(out.String()); match != nil {
-			return match[1]
-		}
-	}
-	t.Fatalf("%s\nended without %s: %v\n%s", line, ready, cmp.Or(lines.Err(), io.EOF), &out)
-	return ""
+	_, err := shell.Start("exec 2>&1 "+line).Await(ctx, func(printed string) bool {
+		out.WriteString(printed + "\n")
+		return ready.MatchString(out.String())
+	})
+	must.Succeed(shell, err)
+	return ready.FindStringSubmatch(out.String())[1]
 }

@@ -1,4 +1,4 @@
-module github.com/p2pnode/p2pnode/testground/internal/campaign/interop
+module github.com/p2pnode/p2pnode/testground/internal/bench/external/kubo
 
 go 1.26.5
 
