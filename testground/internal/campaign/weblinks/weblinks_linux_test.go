@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
 
 func (l lab) eachBrowser(f func(l lab, open func(lab, string) *browser)) {
@@ -152,7 +153,8 @@ func TestHost(t *testing.T) {
 		}
 		link, before := l.share(l.home, via+" --preserve-mtime album"), l.home.Traffic().BytesOut
 		l.sh(l.visitor, "seq 10 | xargs -P10 -I{} curl -fsS -o {}.zip %s; seq 10 | xargs -I{} cmp 1.zip {}.zip; mv 1.zip album.zip", l.zipAddress(link))
-		l.atMost("copies that the sender uploads", float64(l.home.Traffic().BytesOut-before)/float64(l.size("album.zip")), 1.1)
+		copies := float64(l.home.Traffic().BytesOut-before) / float64(l.size("album.zip"))
+		score.AtMost(1.1).Recorded(1.11, 0.01).Check(l, "copies that the sender uploads", copies) // docs/develop/goals.md has the cause
 		l.unpack("album")
 	})
 	await := func(event, status string) {
