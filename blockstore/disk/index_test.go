@@ -194,6 +194,23 @@ func TestAnAbsentIndexIsNotCalledDamaged(t *testing.T) {
 	}
 }
 
+// A rollback leaves the index of the later state behind.
+func TestAnotherCopysIndexIsNotCalledDamaged(t *testing.T) {
+	dir := t.TempDir()
+	bs := storetest.NewBlocks(t, 1, 300)
+	s := open(t, dir, disk.Options{})
+	put(t, s, bs...)
+	mustClose(t, s)
+
+	var said bytes.Buffer
+	s = open(t, dir, disk.Options{DistrustIndex: true, Logger: slog.New(slog.NewTextHandler(&said, nil))})
+	mustHave(t, s, bs...)
+	mustClose(t, s)
+	if log := said.String(); !strings.Contains(log, "rebuilt") || strings.Contains(log, "damaged") {
+		t.Errorf("the log is %q, want a rebuild without damage", log)
+	}
+}
+
 func overwrite(dir, pattern string) error {
 	return each(dir, pattern, func(path string) error {
 		data, err := os.ReadFile(path)

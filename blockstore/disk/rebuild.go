@@ -211,7 +211,7 @@ func (s *Store) openIndex(ctx context.Context) error {
 	}
 
 	// A distrusted index is not even loaded: this error stands, and leads to the rebuild.
-	err := fmt.Errorf("load index: it may be that of another store: %w", ErrIndex)
+	err := errOtherIndex
 	if !s.opts.DistrustIndex || len(s.segs.Numbers()) == 0 {
 		err = s.loadIndex(ctx, dir, foundIndex)
 	}
@@ -224,9 +224,12 @@ func (s *Store) openIndex(ctx context.Context) error {
 		return err
 	}
 
-	if errors.Is(err, errNoIndex) {
+	switch {
+	case errors.Is(err, errNoIndex):
 		s.opts.Logger.Warn("index is being rebuilt from the segments, since there is none, as in a backup", "dir", s.dir)
-	} else {
+	case errors.Is(err, errOtherIndex):
+		s.opts.Logger.Warn("index is being rebuilt from the segments, since it may be that of another copy, as after a rollback", "dir", s.dir)
+	default:
 		s.opts.Logger.Warn("index is being rebuilt from the segments", "dir", s.dir, "cause", err)
 	}
 	if err := s.closeIndex(); err != nil {

@@ -75,6 +75,9 @@ func (s *Store) isShared(n uint32) bool {
 // errNoIndex is the state of a backup, which leaves the index out.
 var errNoIndex = fmt.Errorf("load index: the index is empty but the segments are not: %w", ErrIndex)
 
+// errOtherIndex is the state of a store over which another was copied, as in a rollback.
+var errOtherIndex = fmt.Errorf("load index: it may be that of another copy of the store: %w", ErrIndex)
+
 // An origin says where an index comes from.
 type origin int
 
@@ -116,7 +119,7 @@ func (s *Store) loadIndex(ctx context.Context, dir string, from origin) error {
 		closed = unchecked
 	}
 	if closed == outdated && from == foundIndex {
-		return fmt.Errorf("load index: the store was last closed with another: %w", ErrIndex)
+		return errOtherIndex
 	}
 
 	// Remove the record of the last shutdown before any write, so that a crash is not taken for a clean shutdown.
