@@ -21,6 +21,7 @@ import (
 
 var (
 	errGone       = fmt.Errorf("%w: it was deleted, and its time in the trash is over", store.ErrUnknown)
+	errInTrash    = fmt.Errorf("%w: it is in the trash; restore it first", store.ErrUnknown)
 	errNotInTrash = fmt.Errorf("%w in the trash", store.ErrUnknown)
 )
 
@@ -76,10 +77,16 @@ func (w *Workspace) timeLeft(ctx context.Context, id commit.ID, d workspace.Dele
 // resolveExisting is resolve for a document that is in use or in the trash.
 func (w *Workspace) resolveExisting(ctx context.Context, l *workspace.Listing, nameOrID string) (commit.ID, error) {
 	id, err := w.resolve(l, nameOrID)
-	if err == nil && w.isGone(ctx, l, id) {
+	if err != nil {
+		if _, absent := w.resolveInTrash(ctx, l, nameOrID); absent == nil {
+			return id, errInTrash
+		}
+		return id, err
+	}
+	if w.isGone(ctx, l, id) {
 		return id, errGone
 	}
-	return id, err
+	return id, nil
 }
 
 // resolveInTrash returns the document in the trash with a name or ID. A name finds a page before its merged twins.

@@ -23,7 +23,7 @@ func workspaceLeaveCommand(a *app) *cobra.Command {
 				a.Warn("a reader cannot ask to be removed, so this device is still a member; tell a manager")
 			}
 			if len(left.Owned) > 0 {
-				a.Note("after your removal, an owner must take over the documents that you own: p2pnode workspace settle WORKSPACE --key-file FILE")
+				a.Note("after your removal, ask an owner to take over your documents: p2pnode workspace settle WORKSPACE --key-file FILE")
 			}
 			return a.Result(left, func() error { return a.printDocs("owned", left.Owned) })
 		})
