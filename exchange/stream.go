@@ -63,12 +63,26 @@ func (x *Exchange) newStreamPool(p peer.ID, protocols []protocol.ID, streams int
 // close resets the streams, which fails the writes under way. It is called once.
 func (p *streamPool) close() {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, s := range p.open {
+	open := p.open
+	p.open = nil
+	p.mu.Unlock()
+
+	// A reset waits while its connection's queue is full, so it must not hold the lock.
+	for _, s := range open {
 		s.Reset()
 	}
-	p.open = nil
 	close(p.gone)
+}
+
+// track records the stream of s, so that close can reset it. It reports false if the pool is closed.
+func (p *streamPool) track(s *outStream, stream network.Stream) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.open == nil {
+		return false
+	}
+	p.open[s] = stream
+	return true
 }
 
 // uses reports whether one of the streams was last opened on c.
@@ -213,8 +227,7 @@ func (s *outStream) send(ctx context.Context, size int, put func() error) (broke
 	return broken, s.attempt(size, put)
 }
 
-// open opens a stream to the peer without dialling, and makes the writer for the negotiated protocol. The pool records
-// the stream, so that closing the pool can reset it.
+// open opens a stream to the peer without dialling, and makes the writer for the negotiated protocol.
 func (s *outStream) open(ctx context.Context) error {
 	p := s.pool
 	ctx, cancel := netpath.WithTimeout(network.WithNoDial(ctx, "exchange"), p.x.host, p.peer, answerTime)
@@ -223,13 +236,12 @@ func (s *outStream) open(ctx context.Context) error {
 	if err != nil {
 		return netpath.Err(ctx, err)
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.open == nil {
+	if !p.track(s, stream) {
 		stream.Reset()
 		return network.ErrReset
 	}
-	s.stream, p.open[s] = stream, stream
+
+	s.stream = stream
 	if carriesFrames(stream) {
 		s.frames = frame.NewWriter(s)
 	} else {
