@@ -137,6 +137,9 @@ func (m *Machine) latest(s *session, r *remote) *want {
 		}
 		cost := max(r.src.Finish(w.size), r.src.TimeAtLimit(w.size)) // its assumed rate may exceed the limit
 		t, saved := m.arrival(h), 2*cost+source.SavingMin
+		if h.sends == w && h.arriving > 0 {
+			t = min(t, m.timeLeft(h))
+		}
 		if m.underWay(w) {
 			saved = 2*saved + copyMin
 		}
@@ -179,6 +182,13 @@ func (m *Machine) arrival(r *remote) time.Duration {
 		return left
 	}
 	return gone
+}
+
+// timeLeft estimates when the block that r is sending will be complete, from the pace of its own bytes. The peer's rate
+// also counts the wait before them, which is long if it serves a crowd. The rest needs at least as long again.
+func (m *Machine) timeLeft(r *remote) time.Duration {
+	rest := float64(r.sends.size-r.arriving) / float64(r.arriving)
+	return time.Duration(max(1, rest) * float64(m.now.Sub(r.beganAt)))
 }
 
 // A session's peers may all be slow while a faster one idles, or was never asked because the nearest had the first

@@ -43,6 +43,7 @@ func (m *Machine) received(r *remote, e Received) {
 func (m *Machine) receiving(r *remote, e Receiving) {
 	if r.arriving == 0 && len(r.assigned) > 0 {
 		r.sends = r.assigned[0]
+		r.beganAt = m.now
 	}
 	if r.sends != nil {
 		r.arriving = min(r.arriving+e.Size, block.SizeMax)

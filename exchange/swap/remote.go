@@ -39,10 +39,11 @@ type remote struct {
 	src      source.Source
 	assigned []*want // oldest first
 	asked    map[*want]struct{}
-	open     int   // unanswered entries, WANT_HAVEs included
-	batch    int   // bytes of its last message with several blocks
-	arriving int   // bytes since its last block
-	sends    *want // its oldest when these began
+	open     int       // unanswered entries, WANT_HAVEs included
+	batch    int       // bytes of its last message with several blocks
+	arriving int       // bytes since its last block
+	sends    *want     // its oldest when these began
+	beganAt  time.Time // when they began
 	memberOf []*session
 	record   record
 
