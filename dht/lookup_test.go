@@ -37,17 +37,20 @@ func TestProviderIsFoundThroughThirdParties(t *testing.T) {
 }
 
 func TestNoPeersIsSaidAtOnce(t *testing.T) {
-	n := start(t, dht.Options{})
-	testbed.Await(t, deadline, "start", func() bool { return n.Stats().Mode == "server" })
-	begin := time.Now()
-	for _, err := range n.FindProviders(t.Context(), cidOf(t, "nowhere")) {
-		if !errors.Is(err, dht.ErrNoPeers) {
-			t.Fatalf("got %v, want ErrNoPeers", err)
+	inLab(t, func(t *testing.T, l *lab) {
+		n := l.start(nil, dht.Options{})
+		testbed.Await(t, deadline, "start", func() bool { return n.Stats().Mode == "server" })
+
+		begin := time.Now()
+		for _, err := range n.FindProviders(t.Context(), cidOf(t, "nowhere")) {
+			if !errors.Is(err, dht.ErrNoPeers) {
+				t.Fatalf("got %v, want ErrNoPeers", err)
+			}
 		}
-	}
-	if took := time.Since(begin); took > 500*time.Millisecond {
-		t.Errorf("took %v", took)
-	}
+		if took := time.Since(begin); took > 500*time.Millisecond {
+			t.Errorf("the lookup took %v, want at most 500ms", took)
+		}
+	})
 }
 
 func TestEarlyBreakLeaksNothing(t *testing.T) {

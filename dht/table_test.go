@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -15,22 +14,18 @@ import (
 )
 
 func TestRestartNeedsNoBootstrapper(t *testing.T) {
-	others := swarm(t, 8, dht.Options{})
-	store := newStore()
-	first := start(t, dht.Options{Store: store, Bootstrap: []peerInfo{others[0].info()}})
-	testbed.Await(t, deadline, "table", func() bool { return first.Stats().TableSize >= 4 })
-	key := first.host.Peerstore().PrivKey(first.host.ID())
-	first.stop()
-	others[0].stop() // whom it knew first is gone
+	inLab(t, func(t *testing.T, l *lab) {
+		others := l.grow(8)
+		store := newStore()
+		first := l.start(nil, dht.Options{Store: store, Bootstrap: []peerInfo{others[0].info()}})
+		testbed.Await(t, deadline, "table", func() bool { return first.Stats().TableSize >= 4 })
+		key := first.host.Peerstore().PrivKey(first.host.ID())
+		first.stop()
+		others[0].stop() // its bootstrap peer
 
-	begin := time.Now()
-	again := startWith(t, dht.Options{Store: store}, libp2p.Identity(key))
-	testbed.Await(t, deadline, "peer", func() bool { return again.Stats().TableSize > 0 })
-	took := time.Since(begin)
-	t.Logf("first peer %v after the restart", took)
-	if took > 2*time.Second {
-		t.Errorf("no peer within 2 s")
-	}
+		again := l.start(key, dht.Options{Store: store})
+		testbed.Await(t, 2*time.Second, "a peer after the restart", func() bool { return again.Stats().TableSize > 0 })
+	})
 }
 
 // TestRestartRemembersTheTable: after a short break nobody needs to be asked for
