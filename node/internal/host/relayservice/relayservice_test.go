@@ -164,6 +164,7 @@ func TestAllowList(t *testing.T) {
 	r.await("the removed peer to go", func() bool {
 		return r.Stats().Reservations == 1 && guest.Network().Connectedness(bob.ID()) == network.NotConnected
 	})
+	r.await("the removed peer to notice", func() bool { return bob.Network().Connectedness(r.host.ID()) == network.NotConnected })
 	r.wantReserve("a removed peer", bob, pb.Status_PERMISSION_DENIED)
 	if r.fetch(guest, ann); circuit.IsClosed() {
 		t.Error("changes to the list ended another peer's circuit")
