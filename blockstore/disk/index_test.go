@@ -174,40 +174,31 @@ func TestOpenRebuildsNothingInVain(t *testing.T) {
 	}
 }
 
-// A backup has no index.
-func TestAnAbsentIndexIsNotCalledDamaged(t *testing.T) {
-	dir := t.TempDir()
-	bs := storetest.NewBlocks(t, 1, 300)
-	s := open(t, dir, disk.Options{})
-	put(t, s, bs...)
-	mustClose(t, s)
-	if err := os.RemoveAll(filepath.Join(dir, "index")); err != nil {
-		t.Fatal(err)
-	}
+// A backup has no index, and a rollback leaves that of the later state behind.
+func TestAnAbsentOrForeignIndexIsNotCalledDamaged(t *testing.T) {
+	for _, cause := range []string{"backup", "rollback"} {
+		dir := t.TempDir()
+		bs := storetest.NewBlocks(t, 1, 300)
+		s := open(t, dir, disk.Options{})
+		put(t, s, bs...)
+		mustClose(t, s)
+		if cause == "backup" {
+			if err := os.RemoveAll(filepath.Join(dir, "index")); err != nil {
+				t.Fatal(err)
+			}
+		}
 
-	var said bytes.Buffer
-	s = open(t, dir, disk.Options{Logger: slog.New(slog.NewTextHandler(&said, nil))})
-	mustHave(t, s, bs...)
-	mustClose(t, s)
-	if strings.Contains(said.String(), "damaged") {
-		t.Error(said.String())
-	}
-}
-
-// A rollback leaves the index of the later state behind.
-func TestAnotherCopysIndexIsNotCalledDamaged(t *testing.T) {
-	dir := t.TempDir()
-	bs := storetest.NewBlocks(t, 1, 300)
-	s := open(t, dir, disk.Options{})
-	put(t, s, bs...)
-	mustClose(t, s)
-
-	var said bytes.Buffer
-	s = open(t, dir, disk.Options{DistrustIndex: true, Logger: slog.New(slog.NewTextHandler(&said, nil))})
-	mustHave(t, s, bs...)
-	mustClose(t, s)
-	if log := said.String(); !strings.Contains(log, "rebuilt") || strings.Contains(log, "damaged") {
-		t.Errorf("the log is %q, want a rebuild without damage", log)
+		var said bytes.Buffer
+		s = open(t, dir, disk.Options{DistrustIndex: cause == "rollback", Logger: slog.New(slog.NewTextHandler(&said, nil))})
+		mustHave(t, s, bs...)
+		mustClose(t, s)
+		log := said.String()
+		if !strings.Contains(log, "rebuilt") || !strings.Contains(log, cause) {
+			t.Errorf("the log is %q, want a rebuild that names a %s", log, cause)
+		}
+		if strings.Contains(log, "damaged") {
+			t.Errorf("after a %s the log is %q, want no word of damage", cause, log)
+		}
 	}
 }
 
