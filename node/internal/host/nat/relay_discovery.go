@@ -208,11 +208,11 @@ func (r *Relays) noteProtocols(p peer.ID, speaks []protocol.ID) {
 func relayOf(c network.Conn) peer.ID { return maddr.RelayID(c.RemoteMultiaddr()) }
 
 // Member returns the protocol ID by which a relay recognises the peers of its network. Peers advertise it through
-// identify, and it carries no messages.
+// identify, and accept a stream of it, which carries no messages.
 func Member(network string) protocol.ID { return protocol.ID("/p2pnode/member/" + network) }
 
 // Join makes a host advertise its membership in a network, until leave is called.
 func Join(h host.Host, name string) (leave func() error) {
-	h.SetStreamHandler(Member(name), func(s network.Stream) { _ = s.Reset() })
+	h.SetStreamHandler(Member(name), func(s network.Stream) { _ = s.Close() }) // a reset could discard the answer
 	return func() error { h.RemoveStreamHandler(Member(name)); return nil }
 }

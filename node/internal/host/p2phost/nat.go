@@ -134,6 +134,7 @@ func FindRelays(h host.Host, relays *nat.Relays, d *dht.DHT, network string, boo
 		relays.Name(p.ID)
 		own.Bootstrap = append(own.Bootstrap, p.ID)
 	}
+	leave = nat.Join(h, network) // before the first request, which a relay would refuse
 	relays.Start(own)
-	return nat.Join(h, network)
+	return leave
 }

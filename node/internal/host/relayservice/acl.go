@@ -1,6 +1,7 @@
 package relayservice
 
 import (
+	"context"
 	"log/slog"
 	"maps"
 	"slices"
@@ -11,12 +12,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-// identifyTime is how long a request waits for the list of its sender's protocols.
-const identifyTime = 5 * time.Second
+// membershipTime is how long a request waits for its sender to show that it is a member: the five seconds after which
+// libp2p gives identify up, and as long again for the question that follows.
+const membershipTime = 10 * time.Second
 
 // gate decides which peers may reserve and dial. It implements relay.ACLFilter.
 type gate struct {
@@ -35,7 +36,7 @@ func newGate(h host.Host, member protocol.ID, log *slog.Logger) *gate {
 
 // AllowReserve implements relay.ACLFilter.
 func (g *gate) AllowReserve(p peer.ID, from ma.Multiaddr) bool {
-	g.awaitIdentify(p)
+	g.learnMembership(p)
 	if !g.hold(p) {
 		g.log.Info("refused a relay reservation", "peer", p, "addr", from)
 		return false
@@ -59,7 +60,7 @@ func (g *gate) hold(p peer.ID) bool {
 
 // AllowConnect implements relay.ACLFilter.
 func (g *gate) AllowConnect(from peer.ID, _ ma.Multiaddr, to peer.ID) bool {
-	g.awaitIdentify(from)
+	g.learnMembership(from)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.allowed != nil {
@@ -73,24 +74,26 @@ func (g *gate) admits(p peer.ID) bool {
 	if g.allowed != nil {
 		return slices.Contains(g.allowed, p)
 	}
+	return g.isMember(p)
+}
+
+func (g *gate) isMember(p peer.ID) bool {
 	spoken, err := g.host.Peerstore().SupportsProtocols(p, g.member)
 	return err == nil && len(spoken) > 0
 }
 
-// awaitIdentify waits until the protocols of p are known, unless an allow-list makes them irrelevant.
-func (g *gate) awaitIdentify(p peer.ID) {
-	h, ok := g.host.(interface{ IDService() identify.IDService })
-	if !ok || g.allowList() != nil {
+// learnMembership has the peerstore list a member as such, unless an allow-list makes that irrelevant. Identify alone
+// would not do: libp2p gives it up on a slow line, and a peer that has just started may send an incomplete list.
+func (g *gate) learnMembership(p peer.ID) {
+	if g.allowList() != nil || g.isMember(p) {
 		return
 	}
-	timeout := time.NewTimer(identifyTime)
-	defer timeout.Stop()
-	for _, c := range g.host.Network().ConnsToPeer(p) {
-		select {
-		case <-h.IDService().IdentifyWait(c):
-		case <-timeout.C:
-			return
-		}
+
+	ctx, cancel := context.WithTimeout(context.Background(), membershipTime)
+	defer cancel()
+	ctx = network.WithAllowLimitedConn(network.WithNoDial(ctx, "membership"), "membership")
+	if s, err := g.host.NewStream(ctx, p, g.member); err == nil { // it awaits identify, and then asks the peer
+		_ = s.Reset()
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/pb"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
@@ -37,7 +38,7 @@ func newHost(t *testing.T, isMember bool) host.Host {
 	}
 	t.Cleanup(func() { h.Close() })
 	if isMember {
-		h.SetStreamHandler(member, func(s network.Stream) { _ = s.Reset() })
+		h.SetStreamHandler(member, func(s network.Stream) { _ = s.Close() })
 	}
 	h.SetStreamHandler(download, func(s network.Stream) {
 		_, _ = s.Write(make([]byte, size))
@@ -146,6 +147,18 @@ func TestWithoutListServesMembers(t *testing.T) {
 	}
 	home.Close()
 	r.await("the gauges to fall", func() bool { s := r.Stats(); return s.Reservations == 0 && s.Circuits == 0 })
+}
+
+func TestMembersAreServedWithoutIdentify(t *testing.T) {
+	r := newRelay(t, relayservice.Options{})
+	home, friend, stranger := newHost(t, true), newHost(t, true), newHost(t, false)
+	for _, h := range []host.Host{home, friend, stranger} {
+		h.RemoveStreamHandler(identify.ID)
+	}
+
+	r.wantReserve("a stranger", stranger, pb.Status_PERMISSION_DENIED)
+	r.wantReserve("a member", home, pb.Status_OK)
+	r.fetch(friend, home)
 }
 
 func TestAllowList(t *testing.T) {
