@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+	"github.com/quic-go/quic-go"
 
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
@@ -240,6 +241,13 @@ func Denied(err error) bool {
 // Gone reports whether the dial of a peer was Denied at another address than a loopback one, which every machine has.
 func Gone(err error) bool {
 	return anyAddr(err, func(t swarm.TransportError) bool { return Denied(t.Cause) && !manet.IsIPLoopback(t.Address) })
+}
+
+// Slow reports whether a peer has answered, but either side has given the handshake up. A QUIC listener does so
+// silently, and sends a stateless reset when the dialler goes on to use the connection.
+func Slow(err error) bool {
+	_, isForgotten := errors.AsType[*quic.StatelessResetError](err)
+	return isForgotten || Of(err) == Stalled
 }
 
 // Unanswered reports whether a dial has timed out, and the peer is not Gone.

@@ -213,7 +213,7 @@ func (w *wait) issuerIsSlow(missing *exchange.NotFoundError) bool {
 	}
 
 	err := missing.Reason.DialErr
-	if dialerr.Of(err) == dialerr.Stalled {
+	if dialerr.Slow(err) {
 		w.answered.Store(true)
 	}
 	if isRelayMute(w.session.ticket, err) {

@@ -2,12 +2,18 @@ package holders
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
+
+	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
+	"github.com/quic-go/quic-go"
 
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestProviderBehindARelayGetsAThirdSeriesOfPunches(t *testing.T) {
@@ -27,6 +33,24 @@ func TestProviderBehindARelayGetsAThirdSeriesOfPunches(t *testing.T) {
 		}
 		if attempts != want {
 			t.Errorf("%v: got %d attempts, want %d", cause, attempts, want)
+		}
+	}
+}
+
+// The connection may be too brief for the watch to see it.
+func TestIssuerThatGaveUpAHandshakeIsTriedAgain(t *testing.T) {
+	hosts := must.Get(mocknet.WithNPeers(2))
+	defer hosts.Close()
+	holders := &Holders{net: Network{Host: hosts.Hosts()[0]}}
+	var issued ticket.Ticket
+	issued.Peer.ID = hosts.Hosts()[1].ID()
+
+	for cause, want := range map[error]bool{new(quic.StatelessResetError): true, errors.New("protocols not supported"): false} {
+		w := holders.newWait(&session{ticket: newHeldTicket(issued, time.Now())}, redial.Patience{Limit: time.Hour}, nil)
+		missing := new(exchange.NotFoundError)
+		missing.Reason.Phase, missing.Reason.DialErr = exchange.PhaseUndialable, fmt.Errorf("agree on a protocol: %w", cause)
+		if got := w.seeksFirstContact(missing); got != want {
+			t.Errorf("%v: tried again: got %t, want %t", cause, got, want)
 		}
 	}
 }
