@@ -228,7 +228,7 @@ func (f *File) fail(cause error) error {
 	f.logged = cause
 	f.store.mu.Unlock()
 	if fresh {
-		f.store.o.Logger.Warn("cannot serve an in-place file; restore it, or add it again", "path", path, "err", cause)
+		f.store.o.Logger.Warn("an in-place file is no longer served; if you added it yourself, restore it or add it again", "path", path, "err", cause)
 	}
 	return &FileError{Path: path, Cause: cause}
 }
