@@ -388,6 +388,9 @@ func TestBehaviourOfTransports(t *testing.T) {
 			if g.quic && strings.Contains(name, "ManyConn") {
 				g.Skip("a QUIC transport cannot listen twice on port 0")
 			}
+			if g.quic && name == "Cancel" {
+				g.Skip("quic-go begins a handshake even with an ended context, and may finish it before it looks at that")
+			}
 			a, at := g.dialer()
 			b, _ := g.dialer()
 			of := func(h host.Host) transport.Transport { return h.Network().(*swarm.Swarm).TransportForListening(at) }
