@@ -53,10 +53,12 @@ const (
 	putsMax       = 4       // Puts under way
 	putSizeMax    = 8 << 20 // bytes in one Put
 	putBlocksMax  = 1024
-	bannedMax     = 4096    // peers
-	savedMax      = 1 << 16 // CIDs of blocks that were stored lately
+	bannedMax     = 4096 // peers
 	addrTime      = 10 * time.Minute
 	progressEvery = 20 * time.Millisecond // minimum time between two progress reports of an inbound message
+	// savedMax is the number of stored blocks whose CIDs are remembered. It must outlast the moment between a caller's
+	// look into the store and its Get, in which each Put may end a few times. A miss only fetches the block again.
+	savedMax = 4 * putsMax * putBlocksMax
 	// An inbound message is accounted for after stepSize bytes, or after stepTime, so that a slow sender does not seem silent.
 	stepSize = 32 << 10
 	stepTime = 100 * time.Millisecond

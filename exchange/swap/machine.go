@@ -150,8 +150,8 @@ func New(o Options) *Machine {
 		inWants:    make(map[string][]*inWant),
 		looking:    make(map[peer.ID]bool),
 		catalog:    catalog{numbers: make(map[cid.Cid]int)},
-		ended:      recent{until: make(map[cid.Cid]time.Time)},
-		unanswered: recent{until: make(map[cid.Cid]time.Time)},
+		ended:      newRecent(),
+		unanswered: newRecent(),
 		uploads:    o.Uploads,
 	}
 	m.uploads.Attach(upload.Bitswap, &m.alarms)
