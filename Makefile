@@ -27,7 +27,7 @@ test:
 	$(GO) test -tags= ./...
 	$(GO) -C $(RIVALS) test ./...
 
-# make release VERSION=0.5.0 puts archives, packages for Linux and checksums into dist/.
+# make release VERSION=0.6.0 puts archives, packages for Linux and checksums into dist/.
 release:
 	cd deploy/release && $(GO) run . -version "$(VERSION)" -out ../../dist
 
