@@ -12,10 +12,14 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
+	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
@@ -357,6 +361,35 @@ func TestSharedBuffer(t *testing.T) {
 		}
 		if line := (streams*size - buffer) * 8 * time.Second / (10 * mbit); last < line {
 			t.Errorf("all was written after %v; the line takes %v", last, line)
+		}
+	})
+}
+
+// firewalled is a transport such as a user's model builds on the fabric's.
+type firewalled struct{ *fabric.Transport }
+
+var errFirewall = errors.New("the firewall forbids it")
+
+func (firewalled) Dial(context.Context, ma.Multiaddr, peer.ID) (transport.CapableConn, error) {
+	return nil, errFirewall
+}
+
+// A host prefers DialWithUpdates to Dial, so the embedded transport must not bring that method along.
+func TestEmbeddingTransportReplacesDial(t *testing.T) {
+	inLab(t, time.Millisecond, func(l *lab) {
+		server, _ := l.host(fabric.Line{})
+		defer server.Close()
+
+		nic := l.net.NIC(addr(2), fabric.Line{})
+		open := func(id peer.ID, key crypto.PrivKey, r network.ResourceManager) transport.Transport {
+			return firewalled{nic.NewTransport(id, key, r)}
+		}
+		client := must.Get(libp2p.New(libp2p.Transport(open), libp2p.NoListenAddrs, libp2p.DisableMetrics(),
+			libp2p.ResourceManager(&network.NullResourceManager{})))
+		defer client.Close()
+
+		if err := client.Connect(l.t.Context(), info(server)); !errors.Is(err, errFirewall) {
+			t.Errorf("connect: %v, want the error of the embedding transport's Dial", err)
 		}
 	})
 }

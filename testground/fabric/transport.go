@@ -66,8 +66,17 @@ func (n *NIC) Transport() libp2p.Option {
 	return libp2p.Transport(func(id peer.ID, key crypto.PrivKey, r network.ResourceManager, g connmgr.ConnectionGater, psk pnet.PSK) transport.Transport {
 		t := n.NewTransport(id, key, r)
 		t.Guard(g, psk)
-		return t
+		return reporting{t}
 	})
+}
+
+// reporting is a Transport that reports the answer to a dial's first packet, as libp2p's TCP does. It is a type of its
+// own because a host prefers DialWithUpdates, and would bypass the Dial of a type that embeds Transport.
+type reporting struct{ *Transport }
+
+// DialWithUpdates implements transport.DialUpdater.
+func (t reporting) DialWithUpdates(ctx context.Context, addr ma.Multiaddr, p peer.ID, updates chan<- transport.DialUpdate) (transport.CapableConn, error) {
+	return t.connect(ctx, addr, p, updates)
 }
 
 // NewTransport is like Transport, for a swarm that is assembled without libp2p.New.
@@ -134,11 +143,11 @@ func (t *Transport) admit(dir network.Direction, far ma.Multiaddr, p peer.ID) (n
 
 // Dial connects to p, in two round trips.
 func (t *Transport) Dial(ctx context.Context, addr ma.Multiaddr, p peer.ID) (transport.CapableConn, error) {
-	return t.DialWithUpdates(ctx, addr, p, nil)
+	return t.connect(ctx, addr, p, nil)
 }
 
-// DialWithUpdates is Dial, and reports the answer to the first packet, as libp2p's TCP does.
-func (t *Transport) DialWithUpdates(ctx context.Context, addr ma.Multiaddr, p peer.ID, updates chan<- transport.DialUpdate) (transport.CapableConn, error) {
+// connect is Dial, and reports the answer to the first packet to updates, which may be nil.
+func (t *Transport) connect(ctx context.Context, addr ma.Multiaddr, p peer.ID, updates chan<- transport.DialUpdate) (transport.CapableConn, error) {
 	to, err := endpoint(addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)

@@ -57,7 +57,7 @@ type wire struct {
 func (w *wire) Protocols() []int            { return []int{ma.P_TCP, ma.P_QUIC_V1} }
 func (w *wire) CanDial(a ma.Multiaddr) bool { return isQUIC(a) || isTCP(a) }
 
-// DialWithUpdates hides the fabric's, which a host would prefer to Dial.
+// DialWithUpdates makes a node give a silent TCP address as little time as on real sockets.
 func (w *wire) DialWithUpdates(ctx context.Context, to ma.Multiaddr, p peer.ID, _ chan<- transport.DialUpdate) (transport.CapableConn, error) {
 	return w.Dial(ctx, to, p)
 }
