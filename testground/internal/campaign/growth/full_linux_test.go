@@ -3,7 +3,6 @@
 package growth
 
 import (
-	"cmp"
 	"crypto/rand"
 	"flag"
 	"fmt"
@@ -26,7 +25,7 @@ import (
 
 var (
 	fullFiles = flag.Int("growth.files", 0, "run TestFullRepo with this many files in place, a tenth as many pins and a hundredth as many shares")
-	fullDir   = flag.String("growth.dir", "", "keep the repos of TestFullRepo in this folder, and use them again")
+	fullDir   = flag.String("growth.dir", "", "keep the repos and files of TestFullRepo in this folder, and use them again")
 )
 
 // Goals for a full repo.
@@ -52,10 +51,14 @@ func TestFullRepo(t *testing.T) {
 	}
 	binary, err := process.Build(t.Context(), t.TempDir())
 	must.Succeed(t, err)
-	dir := cmp.Or(*fullDir, t.TempDir())
+	repoDir, filesDir := *fullDir, *fullDir
+	if *fullDir == "" {
+		repoDir, filesDir = t.TempDir(), memoryDir(t)
+	}
+
 	var runs [3]map[string]float64
 	for i, files := range []int{0, *fullFiles / 10, *fullFiles} {
-		b := bench{t: t, P2PNode: &process.P2PNode{Binary: binary, Repo: fill(t, dir, files)}, figures: make(map[string]float64)}
+		b := bench{t: t, P2PNode: &process.P2PNode{Binary: binary, Repo: fill(t, repoDir, filesDir, files)}, figures: make(map[string]float64)}
 		b.run()
 		runs[i] = b.figures
 		t.Log(files, "files:", b.figures)
@@ -80,15 +83,23 @@ func TestFullRepo(t *testing.T) {
 	fmt.Print(table)
 }
 
+// memoryDir returns a temporary folder in memory, for the files in place. On a disk the kernel may keep a tenth of them
+// in its cache but not all, and an uncached file takes twice the CPU time to verify. The ratios would then measure the cache.
+func memoryDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "p2pnode-growth")
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, os.RemoveAll(dir)) })
+	return dir
+}
+
 // fill returns a repo with files in place, whose pin is named "folder".
-func fill(t *testing.T, dir string, files int) (repo string) {
-	dir = filepath.Join(dir, fmt.Sprint(files))
-	if repo = filepath.Join(dir, "repo"); node.CheckRepo(repo) == nil {
+func fill(t *testing.T, repoDir, filesDir string, files int) (repo string) {
+	if repo = filepath.Join(repoDir, fmt.Sprint(files), "repo"); node.CheckRepo(repo) == nil {
 		return repo
 	}
 	n, err := node.Open(t.Context(), node.Options{Repo: repo, Offline: true})
 	must.Succeed(t, err)
-	f := filler{n, dir}
+	f := filler{n, filesDir}
 	must.Succeed(t, f.add(t.Context(), "pins", files/10))
 	must.Succeed(t, f.add(t.Context(), "shares", files/100))
 	_, err = f.folder(t.Context(), max(1, files), node.AddOptions{InPlace: true, Name: "folder"}, func(int) string { return rand.Text() })
