@@ -373,3 +373,63 @@ func TestContentSizePredictsTheBase(t *testing.T) {
 		t.Errorf("predicted %d bytes for a base of %d", d.ContentSize(), len(base.Bytes))
 	}
 }
+
+// teamWithTwoEpochs returns an owner, a manager and a writer. The first two have concurrently declared an epoch after
+// a removal, and prefer different ones.
+func teamWithTwoEpochs(t *testing.T) (ann, bob, cem *device) {
+	team := newTeam(t, 5)
+	ann, bob, cem = team[0], team[1], team[2]
+	leaver := team[3]
+	ann.admit(bob, commit.Manage)
+	ann.admit(cem, commit.Write)
+	ann.admit(leaver, commit.Write)
+	gather(ann, bob, cem)
+
+	removal, head, _, err := ann.Amend(ann.key, 0, crdt.Amendment{Remove: &crdt.Removal{Device: leaver.card.Device}})
+	ann.keep(removal, head, err)
+	bob.meet(ann)
+	for _, manager := range []*device{ann, bob} {
+		manager.keep(manager.Rekey(manager.key, 0))
+	}
+	gather(ann, bob, cem)
+	return ann, bob, cem
+}
+
+// A replica that has compacted trusts only its base's epoch, and must still be able to vote for the next horizon.
+func TestNextHorizonKeepsTheEpoch(t *testing.T) {
+	ann, bob, cem := teamWithTwoEpochs(t)
+	agree(ann, bob, cem)
+	first, _ := ann.Horizon()
+	must.Succeed(t, ann.compact())
+
+	bob.jot("later")
+	agree(bob, ann, cem)
+	if second, _ := ann.Horizon(); second == first {
+		t.Fatal("the second horizon has not taken effect")
+	}
+	must.Succeed(t, ann.compact())
+	wantText(t, "later", ann, bob, cem)
+}
+
+// Release 0.5.0 may change the epoch between two horizons, and so does a manager who names one before the first is in effect.
+func TestAgreedHorizonOfAnotherEpochIsCompacted(t *testing.T) {
+	ann, bob, cem := teamWithTwoEpochs(t)
+	must.Succeed(t, ann.retire())
+	first, _, _ := ann.Pending()
+	bob.meet(ann)
+	cem.meet(ann) // Bob has yet to hear of this vote
+	bob.jot("later")
+	must.Succeed(t, bob.retire())
+	gather(ann, bob, cem)
+	second, _ := ann.Horizon()
+
+	for _, horizon := range []commit.ID{first, second} {
+		base, err := ann.BaseAt(horizon)
+		must.Succeed(t, err)
+		ann.discard(must.Get(ann.CompactTo(base)))
+	}
+	if second == first || !ann.BeginsWith(second) {
+		t.Errorf("the history does not begin with a second horizon")
+	}
+	wantText(t, "later", ann, bob, cem)
+}

@@ -73,7 +73,7 @@ func (s Scheme) retire(key ed25519.PrivateKey, wall uint64, commits *made) error
 	if err := commits.keep(s.Editor.Rekey(key, wall)); err != nil {
 		return err
 	}
-	epoch, err := s.rules().EditEpoch()
+	epoch, err := s.rules().BaseEpoch()
 	if err != nil {
 		return err
 	}

@@ -89,6 +89,11 @@ func IsBase(data []byte) bool { return bytes.HasPrefix(data, []byte(sealedMagic)
 // SealBase computes the base at commit n. The error is ErrLocked if this replica lacks a key for that, and ErrEpoch
 // if an edit at n could not use the epoch.
 func (p *Rules) SealBase(n int, epoch commit.Digest, past rules.Past) ([]byte, error) {
+	return p.sealBase(n, epoch, past, (*Rules).isFresh)
+}
+
+// sealBase is SealBase, with the test that the epoch must pass as of commit n.
+func (p *Rules) sealBase(n int, epoch commit.Digest, past rules.Past, accepts func(*Rules, commit.Digest) bool) ([]byte, error) {
 	key, ok := p.replica.Keys.Key(epoch)
 	if !ok || p.IsLocked(n) {
 		return nil, rules.ErrLocked
@@ -98,7 +103,7 @@ func (p *Rules) SealBase(n int, epoch commit.Digest, past rules.Past) ([]byte, e
 		return nil, err
 	}
 	then := r.(*Rules) // of the same document
-	if !slices.ContainsFunc(then.keyCommits, func(k keyCommit) bool { return k.control.Epoch == epoch && then.fresh(k) }) {
+	if !accepts(then, epoch) {
 		return nil, rules.ErrEpoch
 	}
 

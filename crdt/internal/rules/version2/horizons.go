@@ -48,6 +48,19 @@ func (p *Rules) Suggest(epoch commit.Digest) int {
 	return horizon.None
 }
 
+// BaseEpoch returns the epoch for a new base. Concurrent epochs can all be fresh, but a replica that has compacted
+// trusts only that of its base. So the epoch of the horizon in effect stays until a revocation ends it.
+func (p *Rules) BaseEpoch() (commit.Digest, error) {
+	epoch, err := p.EditEpoch()
+	if err != nil {
+		return epoch, err
+	}
+	if z := p.best((*ballot).InEffect); z != nil && p.isFresh(z.epoch) {
+		return z.epoch, nil
+	}
+	return epoch, nil
+}
+
 // DraftHorizon returns the vote that names commit at as a horizon, given the bytes of its base under an epoch.
 func (p *Rules) DraftHorizon(key ed25519.PrivateKey, at int, epoch commit.Digest, base []byte) *commit.Control {
 	return p.draftVote(key, motion{p.history.IDs[at], epoch, sha256.Sum256(base)})
@@ -103,7 +116,12 @@ func (p *Rules) baseOf(z *ballot, past rules.Past) (rules.SignedBase, error) {
 		b.Bytes = slices.Clone(p.base.bytes)
 		return b, nil
 	}
-	data, err := p.SealBase(z.At, z.epoch, past)
+
+	accepts := (*Rules).isFresh
+	if z.InEffect() { // every writer has checked its epoch
+		accepts = (*Rules).mayBeFresh
+	}
+	data, err := p.sealBase(z.At, z.epoch, past, accepts)
 	if err == nil || errors.Is(err, rules.ErrEpoch) {
 		right := err == nil && len(data) <= rules.BaseSizeMax && sha256.Sum256(data) == z.digest
 		p.replica.Verdicts[z.claim()] = right

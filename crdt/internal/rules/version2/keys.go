@@ -54,6 +54,17 @@ func (p *Rules) fresh(k keyCommit) bool {
 	return !k.stale && p.offers(k) && p.amendmentsIn([]int{k.commit}).Covers(p.now().Effective())
 }
 
+// isFresh reports whether an edit could use an epoch.
+func (p *Rules) isFresh(epoch commit.Digest) bool {
+	return slices.ContainsFunc(p.keyCommits, func(k keyCommit) bool { return k.control.Epoch == epoch && p.fresh(k) })
+}
+
+// mayBeFresh also accepts an epoch that came with a base, since the history that would tell is gone.
+func (p *Rules) mayBeFresh(epoch commit.Digest) bool {
+	isCarried := func(k keyCommit) bool { return k.control.Epoch == epoch && k.stale && p.offers(k) }
+	return p.isFresh(epoch) || slices.ContainsFunc(p.keyCommits, isCarried)
+}
+
 // writesAtTips reports whether the author may write, both now and as of the commits that are not locked.
 func (p *Rules) writesAtTips() bool {
 	return p.Role(p.replica.Author) >= commit.Write && (p.Locked() == 0 || p.roleAt(p.replica.Author, p.Tips()) >= commit.Write)
