@@ -106,6 +106,9 @@ func (w *Workspace) fetch(ctx context.Context, id commit.ID) error {
 		if errors.Is(err, ErrForeign) {
 			return err
 		}
+		if station.IsDenied(err) { // since its offer, it has dropped the document or heard of this device's removal
+			err = errNoSupplier
+		}
 	}
 
 	// No member has the whole if, say, its creator was removed while sending it. The parts merge by ordinary sync.
