@@ -72,7 +72,11 @@ type roleChange struct {
 
 func TestWorkspaceHistories(t *testing.T) {
 	promised := 0
-	seeds := []uint64{19629} // a member on a full line closes its connection while it is asked
+	seeds := []uint64{
+		19629,         // a member on a full line closes its connection while it is asked
+		1799057989969, // a supplier hears of a removal between its offer and the pull
+		1799057997431, // two horizons under concurrent epochs
+	}
 	for n := range *teamHistories {
 		seeds = append(seeds, *teamSeed+n)
 	}
@@ -258,8 +262,16 @@ func (s *story) missesHorizon(who int, page commit.ID) bool {
 
 func (s *story) noteHorizon(by int, d *replica.Doc) {
 	for who := range s.people {
-		if s.role(by, who) < commit.Write {
-			s.horizons = append(s.horizons, horizon{d.ID(), must.Get(d.Heads(s.ctx)), who})
+		if s.role(by, who) >= commit.Write {
+			continue
+		}
+		s.horizons = append(s.horizons, horizon{d.ID(), must.Get(d.Heads(s.ctx)), who})
+
+		// The person may have written already, unaware of having lost the role.
+		for _, n := range s.notes {
+			if n.author == who && n.page == d.ID() && !s.shows(by, n) {
+				n.judged = true
+			}
 		}
 	}
 }
@@ -330,16 +342,17 @@ func (s *story) shows(who int, n *note) bool {
 	return ok
 }
 
-// reachable returns the notes of a target that the remover has, or that a member who is online with it has.
-func (s *story) reachable(by, target int) (notes []*note) {
+// reachable returns the notes of a target that the remover has, or that a member who is online with it has, by holder.
+func (s *story) reachable(by, target int) map[int][]*note {
 	synctest.Wait()
+	notes := make(map[int][]*note)
 	for who, p := range s.people {
 		isMember := min(s.role(0, who), s.role(1, who), s.role(who, who)) > commit.None
 		_, removed := p.acme().Index().Removed()
 		isReached := isMember && !removed && p.Online() && s.people[by].Online()
 		for _, n := range s.notes {
-			if (who == by || isReached) && n.author == target && !n.judged && s.shows(who, n) && !slices.Contains(notes, n) {
-				notes = append(notes, n)
+			if (who == by || isReached) && n.author == target && !n.judged && s.shows(who, n) {
+				notes[who] = append(notes[who], n)
 			}
 		}
 	}
@@ -348,8 +361,9 @@ func (s *story) reachable(by, target int) (notes []*note) {
 
 func (s *story) revoke(by, target int) {
 	x := &roleChange{target: target}
+	var held map[int][]*note
 	if min(s.role(0, target), s.role(1, target)) >= commit.Write { // or they may be void already
-		x.promised = s.reachable(by, target)
+		held = s.reachable(by, target)
 	}
 	role := choose(s, commit.None, commit.Read)
 	index := s.people[by].acme().Index()
@@ -360,6 +374,18 @@ func (s *story) revoke(by, target int) {
 	if x.commit == (commit.ID{}) {
 		s.done(err)
 		return
+	}
+
+	// Concurrent demotions end each other's grants, so the wait may have shown that a holder is no member.
+	for holder, notes := range held {
+		if holder != target && s.role(by, holder) == commit.None && s.hasConcurrentChanges(holder) {
+			continue
+		}
+		for _, n := range notes {
+			if !slices.Contains(x.promised, n) {
+				x.promised = append(x.promised, n)
+			}
+		}
 	}
 	if err != nil { // the change is made, and the error names pages
 		s.log("%v", err)
@@ -378,6 +404,10 @@ func (s *story) revoke(by, target int) {
 		}
 	}
 	s.changes = append(s.changes, x)
+}
+
+func (s *story) hasConcurrentChanges(target int) bool {
+	return slices.ContainsFunc(s.changes, func(x *roleChange) bool { return x.target == target && x.concurrent })
 }
 
 func (s *story) members() (list []int) {
