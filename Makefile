@@ -53,7 +53,7 @@ events:
 
 # A daemon beside 100,000 pins, 10,000 shares and a million files in place, on Linux. It needs 5 GB each of disk and of /dev/shm.
 growth:
-	$(GO) test -count=1 -timeout 2h -v ./testground/internal/campaign/growth -run FullRepo -growth.files $(call size,1000,1000000)
+	$(GO) test -count=1 -timeout 2h -v ./testground/internal/campaign/growth -run FullRepo $(SIZE) -growth.files $(call size,1000,1000000)
 	$(GO) test -count=1 -timeout 30m -v ./dht -run UnknownAges/first -sweep.keys $(call size,20,100000)
 
 # Cross-compile the command, and vet everything, for each supported system.

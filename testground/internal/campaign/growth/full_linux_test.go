@@ -75,6 +75,11 @@ func TestFullRepo(t *testing.T) {
 	for _, name := range []string{"add", "share", "get", "withdraw"} {
 		check(name, "ms", score.AtMost(smallRatioMax*runs[0][name]))
 	}
+	if testing.Short() {
+		fmt.Print(table)
+		t.Skip("the other ratios are not judged, since a tenth of a short run takes only milliseconds")
+	}
+
 	tenth := runs[1]
 	check("gc", "s", score.AtMost(wholeRatioMax*tenth["gc"]).Recorded(gcRatioRecorded*tenth["gc"], ratioNoise))
 	for _, name := range []string{"verify", "backup", "restore", "send"} {
