@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/rope"
@@ -28,6 +29,10 @@ type Undo struct {
 	IsUndo         func(commit int) bool // that the ideal history leaves out
 	SawUndo        func(commit int) bool // it follows one of those
 	IsCorrection   func(commit int) bool // of an undo
+
+	// SawStranded reports whether a later commit has seen a mark's commit and an undo that is concurrent with it, but no
+	// correction. The mark's ends were then still at the deleted originals.
+	SawStranded func(later, mark int) bool
 }
 
 // Undo returns the writes that give the text the marks of the ideal history.
@@ -101,7 +106,9 @@ func (x *Index) wantedMarks(u Undo, list []*pinned, real placements) map[string]
 	if len(real.onCopies) > 0 {
 		a.typed = x.typedAfterUndos(u, a)
 	}
-	a.forget(x.typedAmongCopies(u, a))
+	typed := x.typedAmongCopies(u, a)
+	keepers := x.keepTypedFormats(u, list, real.restored, a, typed)
+	a.forget(typed)
 
 	writers := make(map[string]int)
 	for _, r := range u.Registers {
@@ -135,6 +142,13 @@ func (x *Index) wantedMarks(u Undo, list []*pinned, real placements) map[string]
 		}
 		want.Start = choose(p.start, want.Start, had.Start, carried.Start)
 		want.End = choose(p.end, want.End, had.End, carried.End)
+
+		// An author who has seen the copies may have ended the mark behind text that precedes their originals.
+		if end := real.restored[p.ID].End; want.End.Pos < end.Pos && !p.end.atEdge && u.SawUndo(p.Commit) {
+			if _, isThere := ideal.find(p.end.element); !isThere {
+				want.End = end
+			}
+		}
 		if idealMarks[i].IsEmpty() || u.SawUndo(p.Commit) { // its author has seen the real order
 			wanted[p.ID] = want
 			continue
@@ -148,6 +162,12 @@ func (x *Index) wantedMarks(u Undo, list []*pinned, real placements) map[string]
 	}
 	for _, m := range a.secondCopies(idealMarks) {
 		wanted[m.ID+spareMark] = m
+	}
+	outrankStranded(u, list, real.restored, wanted)
+	for _, m := range keepers {
+		if want := wanted[m.ID]; m.Start.Pos < want.Start.Pos || m.End.Pos > want.End.Pos {
+			wanted[m.ID+spareMark+strconv.Itoa(m.Start.Pos)] = m
+		}
 	}
 	return wanted
 }
@@ -275,7 +295,8 @@ type Place struct {
 // after some operations.
 func (x *Index) Carry(registers []Register, ops []commit.Op, to map[int]Place) (writes []Write) {
 	list := x.pin(registers)
-	unmoved := moved(x.present(list), splicesIn(ops))
+	splices := splicesIn(ops)
+	unmoved := moved(x.present(list), splices)
 	carry := func(p pin, a marks.Anchor) marks.Anchor {
 		if p.atEdge {
 			return a
@@ -293,6 +314,9 @@ func (x *Index) Carry(registers []Register, ops []commit.Op, to map[int]Place) (
 	for _, p := range list {
 		have := unmoved[p.ID]
 		want := marks.Mark{Style: have.Style, Start: carry(p.start, have.Start), End: carry(p.end, have.End)}
+		if want != have && want.Start == have.Start && p.end.side == marks.Before && keepsLastCharacter(x.presentMark(p), splices) {
+			continue // it only borders on the moved characters
+		}
 		switch {
 		case want == have, want.IsEmpty() && have.IsEmpty():
 		case want.IsEmpty():
@@ -303,4 +327,13 @@ func (x *Index) Carry(registers []Register, ops []commit.Op, to map[int]Place) (
 	}
 	slices.SortFunc(writes, func(a, b Write) int { return cmp.Compare(a.ID, b.ID) })
 	return writes
+}
+
+// keepsLastCharacter reports whether a mark has a last character, which the splices do not delete.
+func keepsLastCharacter(m marks.Mark, splices []marks.Splice) bool {
+	if m.IsEmpty() {
+		return false
+	}
+	last := marks.New(new(marks.Style), m.End.Pos-1, m.End.Pos)
+	return marks.Of([]marks.Mark{last}).Moved(splices...).All()[0].End.Side != marks.Gone
 }

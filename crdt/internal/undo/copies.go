@@ -115,7 +115,11 @@ func (a *aligning[E]) addSurvivors(c sequence.Contrast) {
 }
 
 // awaitsOriginals reports whether a copy has no original yet, although all originals in the comparison have been copied.
+// The elements that a correction has moved are matched at the end.
 func (a *aligning[E]) awaitsOriginals() bool {
+	if a.undo.transition.isMoved {
+		return true
+	}
 	if a.undo.transition.isCopied == nil {
 		return false
 	}

@@ -82,9 +82,22 @@ func (r *reverting) marksAfter(tx *edit.Tx, p *edit.Path) []anchor.Write {
 		SawUndo: func(n int) bool {
 			return slices.ContainsFunc(undos, func(undo int) bool { return h.Graph.Contains([]int{n}, undo) })
 		},
+		SawStranded:  func(later, mark int) bool { return r.sawStranded(undos, later, mark) },
 		IsUndo:       func(n int) bool { return n >= r.First && len(h.Undos[n]) > 0 },
 		IsCorrection: r.doc.IsUpkeep,
 	})
+}
+
+// sawStranded implements [anchor.Undo.SawStranded] for these undos.
+func (r *reverting) sawStranded(undos []int, later, mark int) bool {
+	saw := func(a, b int) bool { return r.doc.History.Graph.Contains([]int{a}, b) }
+	if later == mark || !saw(later, mark) {
+		return false
+	}
+
+	isCrossing := func(undo int) bool { return !saw(undo, mark) && !saw(mark, undo) && saw(later, undo) }
+	hasMoved := func(undo int) bool { return r.doc.IsUpkeep(undo) && saw(undo, mark) && saw(later, undo) }
+	return slices.ContainsFunc(undos, isCrossing) && !slices.ContainsFunc(undos, hasMoved)
 }
 
 // runsOf returns the runs that lead from an earlier text to the present one, of this length.

@@ -91,6 +91,7 @@ type transition struct {
 	first    int // the oldest commit that either leaves out
 
 	isCopied map[int]bool // by number, the only deleted elements to consider; nil for all
+	isMoved  bool         // a correction has made the copies, which may therefore follow their originals
 }
 
 // transitionFor returns the transition that undoes the targets.
