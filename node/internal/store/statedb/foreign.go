@@ -31,6 +31,8 @@ func (db *DB) findForeign(mark markfile.Mark) ([]string, error) {
 	case len(l.markers) > 1:
 		g, err := db.search(l, mark)
 		return l.foreignTo(g), err
+	case mark.Found && mark.Note == "" && len(l.markers) == 1 && len(l.logs) > 1:
+		return db.logsOfLaterRuns(l, mark.Number)
 	case !isDescribed || len(l.foreignTo(g)) == 0:
 		return nil, nil
 	}
@@ -44,6 +46,32 @@ func (db *DB) findForeign(mark markfile.Mark) ([]string, error) {
 	}
 	if err == nil && (last == mark.Number || last == mark.Number+1) {
 		return l.foreignTo(g), nil
+	}
+	return nil, nil
+}
+
+// logsOfLaterRuns returns the logs that only seem to continue a generation whose mark has no note. A run copies all
+// earlier logs to tables before it begins its own. So if their commits are in no table, that run was another copy's.
+func (db *DB) logsOfLaterRuns(l listing, marked uint64) ([]string, error) {
+	spans, err := readSpans(db.o.Dir, l.logs)
+	if err != nil {
+		return nil, err
+	}
+
+	for i := 1; i < len(spans); i++ {
+		last := spans[i-1].last
+		isMarked := last == marked || last == marked+1 // the mark lags by one commit after a kill
+		if !isMarked || spans[i].first != last+1 || !l.beginsRun(spans[i].log) {
+			continue
+		}
+
+		inTables, err := db.lastCommitOf(l, generation{marker: l.markers[0]})
+		if err != nil && !errors.Is(err, ErrDamaged) {
+			return nil, err
+		}
+		if err == nil && inTables < last {
+			return l.logs[slices.Index(l.logs, spans[i].log):], nil
+		}
 	}
 	return nil, nil
 }

@@ -109,6 +109,33 @@ func TestWithoutANoteTheNumberDecides(t *testing.T) {
 	}
 }
 
+// Two copies that have parted may have one marker, and logs whose numbers of commits happen to continue each other.
+func TestWithoutANoteTheLogOfALaterRunIsForeign(t *testing.T) {
+	// Release 0.4.0 leaves its log, as a kill does.
+	runOld := func(from map[string][]byte, key string) map[string][]byte {
+		root := restore(t, from)
+		db := open(t, at(root))
+		must.Succeed(t, put(db, key, "value"))
+		all := files(t, root)
+		all["state.mark"] = markfile.Encode(db.last)
+		must.Succeed(t, db.Close())
+		return all
+	}
+	common := runOld(nil, "/common")
+	source := runOld(common, "/source")
+
+	root := restore(t, common)
+	db := open(t, at(root))
+	must.Succeed(t, put(db, "/target", "value"), db.Close())
+	target := runOld(files(t, root), "/later")
+
+	mixed := over(copyOfDB{files: source}, copyOfDB{files: target})
+	want := map[string]string{"/common": "value", "/source": "value"}
+	if refused, err := intactOrRefused(t, mixed, want); refused || err != nil {
+		t.Errorf("refused %v, %v; want the source's entries", refused, err)
+	}
+}
+
 func TestForeignFilesStayUntilTheCallerKnows(t *testing.T) {
 	root := t.TempDir()
 	var copies []copyOfDB

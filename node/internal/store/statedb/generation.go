@@ -3,6 +3,7 @@ package statedb
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,6 +17,7 @@ const (
 	tableExt        = ".sst"
 	logExt          = ".log"
 	manifestPattern = "MANIFEST-[0-9]*"
+	optionsPrefix   = "OPTIONS-"
 	markerPrefix    = "marker.manifest." // then a counter, a dot, and the name of the current manifest
 )
 
@@ -46,6 +48,7 @@ func (g generation) String() string {
 type listing struct {
 	markers []string // oldest first
 	logs    []string // oldest first
+	options []string // each run writes one such file, right after it has created its first log
 }
 
 func list(dir string) (listing, error) {
@@ -61,6 +64,8 @@ func list(dir string) (listing, error) {
 			l.markers = append(l.markers, name)
 		case isLog(name):
 			l.logs = append(l.logs, name)
+		case strings.HasPrefix(name, optionsPrefix):
+			l.options = append(l.options, name)
 		}
 	}
 	slices.SortFunc(l.markers, compareNumbered)
@@ -83,6 +88,12 @@ func (l listing) described(note string) (generation, bool) {
 // newest returns the generation that Pebble would open. The listing has a marker.
 func (l listing) newest() generation { return generation{l.markers[len(l.markers)-1], l.logs} }
 
+// beginsRun reports whether a log is the first of its run.
+func (l listing) beginsRun(log string) bool {
+	number, _ := fileNumber(log, logExt)
+	return slices.Contains(l.options, fmt.Sprintf("%s%06d", optionsPrefix, number+1))
+}
+
 // foreignTo returns the files that do not belong to a generation, logs first.
 func (l listing) foreignTo(g generation) []string {
 	return slices.DeleteFunc(slices.Concat(l.logs, l.markers), func(name string) bool {
@@ -103,7 +114,7 @@ func IsOwnFile(name string) bool { return isManifest(name) || isLog(name) }
 
 // IsFile reports whether a database of this package may have a file of this name.
 func IsFile(name string) bool {
-	isNumbered := strings.HasPrefix(name, "marker.") || strings.HasPrefix(name, "OPTIONS-")
+	isNumbered := strings.HasPrefix(name, "marker.") || strings.HasPrefix(name, optionsPrefix)
 	return IsOwnFile(name) || isNumbered || filepath.Ext(name) == tableExt
 }
 
