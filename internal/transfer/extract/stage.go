@@ -66,7 +66,11 @@ func (u *update) openStage() (err error) {
 	s.journal = newJournal()
 	for _, d := range found {
 		// Parts without a record are from release 0.2, and may be for another file in the folder.
-		unknown := d.Ref == "" && d.Stage != own && slices.ContainsFunc(outdir.NamesIn(d.Stage, 2), func(name string) bool { return name != journalName })
+		isAnonymous := d.Ref == "" && d.Stage != own
+		unknown := isAnonymous && slices.ContainsFunc(outdir.NamesIn(d.Stage, 2), func(name string) bool { return name != journalName })
+		if isAnonymous && !unknown && t.lone != "" {
+			continue // the download of another file may be making or removing it, and has no lock meanwhile
+		}
 		if !s.resumed && !unknown && (u.o.DryRun || s.StartPrivate(d.Stage) == nil) {
 			s.journal, s.resumed = readJournal(d.Stage), true
 		} else {
