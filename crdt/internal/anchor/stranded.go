@@ -50,7 +50,7 @@ func outrankStranded(u Undo, list []*pinned, restored, wanted map[string]marks.M
 // keepTypedFormats returns marks for the characters that were typed among copies while a stranded mark reached over those.
 // Their authors saw that format, and so wrote none. typed has their ideal positions, and the tracker must be visiting the
 // ideal history.
-func (x *Index) keepTypedFormats(u Undo, list []*pinned, restored map[string]marks.Mark, a alignment, typed []int) (keepers []marks.Mark) {
+func (x *Index) keepTypedFormats(u Undo, list []*pinned, restored map[string]marks.Mark, a alignment, typed []int) (typedMarks []marks.Mark) {
 	if len(typed) == 0 {
 		return nil
 	}
@@ -70,15 +70,15 @@ func (x *Index) keepTypedFormats(u Undo, list []*pinned, restored map[string]mar
 		first, _ := slices.BinarySearch(positions, m.Start.Pos)
 		end, _ := slices.BinarySearch(positions, m.End.Pos)
 		for _, pos := range positions[first:end] {
-			last := len(keepers) - 1
+			last := len(typedMarks) - 1
 			switch {
 			case !u.SawStranded(commits[pos], p.Commit):
-			case last >= 0 && keepers[last].Style == m.Style && keepers[last].End.Pos == pos:
-				keepers[last].End.Pos++
+			case last >= 0 && typedMarks[last].Style == m.Style && typedMarks[last].End.Pos == pos:
+				typedMarks[last].End.Pos++
 			default:
-				keepers = append(keepers, marks.New(m.Style, pos, pos+1))
+				typedMarks = append(typedMarks, marks.New(m.Style, pos, pos+1))
 			}
 		}
 	}
-	return keepers
+	return typedMarks
 }

@@ -107,7 +107,7 @@ func (x *Index) wantedMarks(u Undo, list []*pinned, real placements) map[string]
 		a.typed = x.typedAfterUndos(u, a)
 	}
 	typed := x.typedAmongCopies(u, a)
-	keepers := x.keepTypedFormats(u, list, real.restored, a, typed)
+	typedMarks := x.keepTypedFormats(u, list, real.restored, a, typed)
 	a.forget(typed)
 
 	writers := make(map[string]int)
@@ -164,7 +164,7 @@ func (x *Index) wantedMarks(u Undo, list []*pinned, real placements) map[string]
 		wanted[m.ID+spareMark] = m
 	}
 	outrankStranded(u, list, real.restored, wanted)
-	for _, m := range keepers {
+	for _, m := range typedMarks {
 		if want := wanted[m.ID]; m.Start.Pos < want.Start.Pos || m.End.Pos > want.End.Pos {
 			wanted[m.ID+spareMark+strconv.Itoa(m.Start.Pos)] = m
 		}
