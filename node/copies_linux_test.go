@@ -201,14 +201,18 @@ func TestAbandonedCopiesOfAStateAreRemoved(t *testing.T) {
 
 	stays := map[string]bool{
 		place("p2pnode-scratch-1", "000001.sst"):                   false,
-		place("p2pnode-2", "000001.sst", "MANIFEST", "state.mark"): false,
+		place("p2pnode-2", "000001.sst", "state.mark", "LOCK"):     false,
 		place("p2pnode-3", "000001.sst"):                           false, // abandoned an hour ago
 		place("p2pnode-4", "000001.sst"):                           true,  // still being written
 		place("p2pnode-5", "state.mark", "notes.txt"):              true,  // a user's
+		place("p2pnode-6", "000001.sst", "MANIFEST", "state.mark"): true,  // about to be opened
+		place("p2pnode-7", "000001.sst", "MANIFEST", "state.mark"): false, // abandoned an hour ago, just before that
 		inUse.Dir: true,
 	}
-	if err := os.Chtimes(filepath.Join(temp, "p2pnode-3"), hourAgo, hourAgo); err != nil {
-		t.Fatal(err)
+	for _, old := range []string{"p2pnode-3", "p2pnode-7"} {
+		if err := os.Chtimes(filepath.Join(temp, old), hourAgo, hourAgo); err != nil {
+			t.Fatal(err)
+		}
 	}
 
 	if _, err := mustOpen(t, dir).GC(t.Context(), node.GCOptions{}); err != nil {

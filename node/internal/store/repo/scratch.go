@@ -152,21 +152,26 @@ func removeUnlocked(path string) {
 }
 
 // isAbandonedBadgerCopy judges a folder in which an earlier release has copied a badger database. That release adds the
-// mark last, and then locks the folder. A user's folder of such a name has other files.
+// mark last, and locks the folder only when badger opens it. So the lock tells a live copy from an abandoned one only
+// once badger's lock file is there. A user's folder of such a name has other files.
 func isAbandonedBadgerCopy(path string) bool {
 	entries, err := os.ReadDir(path)
 	if err != nil || len(entries) == 0 {
 		return false
 	}
-	hasMark := false
+
+	hasMark, wasOpened := false, false
 	for _, e := range entries {
-		isMark := filepath.Ext(e.Name()) == MarkSuffix
-		if !isMark && !isBadgerFile(e.Name()) && e.Name() != badgerLock && filepath.Ext(e.Name()) != tableExt {
+		switch name := e.Name(); {
+		case filepath.Ext(name) == MarkSuffix:
+			hasMark = true
+		case name == badgerLock:
+			wasOpened = true
+		case !isBadgerFile(name) && filepath.Ext(name) != tableExt:
 			return false
 		}
-		hasMark = hasMark || isMark
 	}
-	return hasMark || isIdle(path)
+	return (hasMark && wasOpened) || isIdle(path)
 }
 
 // isAbandonedBackup judges the temporary folder of an earlier release's backup, which may be another repo's and still
