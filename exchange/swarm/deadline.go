@@ -184,11 +184,13 @@ func (m *Machine) expireCancels(r *remote) {
 
 // progress records that the peer has sent something that it owed.
 func (m *Machine) progress(r *remote) {
-	wasStalled := r.src.IsStalled()
+	// On a slow line the backoff may end before the first data arrives, and the lapsed leaves still follow.
+	hasReturned := r.src.IsStalled() || !r.suspicion.since.IsZero()
+
 	r.src.Progress(m.now)
 	r.record.silence = 0
 	r.suspicion = suspicion{}
-	if wasStalled {
+	if hasReturned {
 		m.revive(r)
 		m.seekAll()
 	}
