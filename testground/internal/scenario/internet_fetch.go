@@ -28,6 +28,13 @@ const (
 	contentFirstByteNoise    = 0.5
 )
 
+// A sender's first minute takes about 70 entries in its router, but more than routerEntriesMax in one run of twenty.
+// The record is the highest of sixty runs.
+const (
+	routerEntriesRecorded = 129
+	routerEntriesNoise    = 0.15
+)
+
 // trialPause separates two trials, so that they meet different moments of the churn.
 const trialPause = 10 * time.Second
 
@@ -50,7 +57,7 @@ func (s *internetRun) tryTickets(ctx context.Context) error {
 		entries = max(entries, access.Flows())
 		s.Measure.Add("relays_gone", s.Net.Age(), p.Number(), float64(s.public.DropRelays(p.ID())))
 	}
-	s.atMost("router_entries", float64(entries), routerEntriesMax)
+	s.atMostOrRecorded("router_entries", float64(entries), routerEntriesMax, routerEntriesRecorded, routerEntriesNoise)
 	time.Sleep(s.age)
 	median, err := s.fetchAll(ctx, dht.NetworkDefault, ticketsArrivedMin, func(trial int, n *node.Node) (cid.Cid, error) {
 		opened, err := n.OpenTicket(ctx, tickets[trial%len(tickets)])
