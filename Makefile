@@ -150,13 +150,13 @@ attacks-smoke:
 INTERNET = $(GO) run ./testground run internet -seeds $(call size,1..1,1..5) -jobs 2
 STRICT = $(call size,false,true)
 internet:
-	$(INTERNET) -set strict=$(STRICT) -peers $(call size,20,100)
+	rm -rf dist/internet
+	$(INTERNET) -set strict=$(STRICT) -peers $(call size,20,100) -out dist/internet/tickets
 	$(INTERNET) -set strict=$(STRICT) -peers $(call size,20,100) -set age=24h -set owners=1
 	$(INTERNET) -set strict=$(STRICT) -set use=lookups
 	$(INTERNET) -set client=kad-dht -set use=lookups
-	rm -rf dist/internet
-	$(INTERNET) -set strict=$(STRICT) -set use=provider -set age=30m -out dist/internet
-	@grep -H ', goal ' dist/internet/*/log.txt
+	$(INTERNET) -set strict=$(STRICT) -set use=provider -set age=30m -out dist/internet/provider
+	@grep -H ', goal ' dist/internet/*/*/log.txt
 
 # The simulated networks against real daemons; as root on an idle Linux machine. It takes half an hour, mostly waiting.
 .PHONY: validate

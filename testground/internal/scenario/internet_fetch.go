@@ -28,8 +28,8 @@ const (
 	contentFirstByteNoise    = 0.5
 )
 
-// A sender's first minute takes about 70 entries in its router, but more than routerEntriesMax in one run of twenty.
-// The record is the highest of sixty runs.
+// The busier of two senders takes about 70 entries in its router in the first minute, but more than routerEntriesMax
+// in one run of twenty. The record is the highest of 58 runs.
 const (
 	routerEntriesRecorded = 129
 	routerEntriesNoise    = 0.15
