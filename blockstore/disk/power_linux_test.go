@@ -79,21 +79,17 @@ func powerOff(t *testing.T, dir string) {
 	}
 }
 
-// powerOn mounts img again. The kernel may still be busy with the mount that
-// was shut down, and hand it out once more.
+// powerOn replaces img with a copy and mounts that. A mount namespace that another
+// process created meanwhile keeps the dead file system alive, and mount would
+// return that one for the same file.
 func powerOn(t *testing.T, img, dir string) {
 	t.Helper()
-	const attempts = 100
-	for range attempts {
-		run(t, "mount", "-o", "loop", img, dir)
-		err := os.WriteFile(filepath.Join(dir, "alive"), nil, 0o600)
-		if err == nil {
-			return
-		}
-		t.Log(err)
-		run(t, "umount", dir)
+	copied := img + ".copy"
+	run(t, "cp", "--sparse=always", img, copied)
+	if err := os.Rename(copied, img); err != nil {
+		t.Fatal(err)
 	}
-	t.Fatalf("%s does not come back", img)
+	run(t, "mount", "-o", "loop", img, dir)
 }
 
 func run(t *testing.T, name string, args ...string) {
