@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // protocols are the versions of bitswap, the best first.
@@ -352,6 +353,9 @@ func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) {
 			d.handOverToSwap(ctx, a)
 		case swarm.Report:
 			x.report(a.Peer, a.Fault)
+			if a.Fault == fault.ExchangeStall {
+				d.checkControl(ctx, a.Peer)
+			}
 		case swarm.Ban:
 			d.ban(ctx, a.Peer, a.For)
 		}

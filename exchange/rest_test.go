@@ -2,10 +2,15 @@ package exchange_test
 
 import (
 	"fmt"
+	"io"
 	"testing"
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
@@ -48,6 +53,51 @@ func TestCrossedRestartsEnd(t *testing.T) {
 			})
 		}
 	}
+}
+
+// libp2p resets a stream whose protocol is not named within ten seconds, as happens on a crowded slow line. If that is
+// the seed's first control stream, the seed restarts, and the downloader has no stream whose end could tell it so.
+func TestRestartOfAnUnheardPeerIsNoticed(t *testing.T) {
+	const (
+		rtt      = 100 * time.Millisecond
+		heldUp   = 10 * time.Second
+		patience = heldUp + 40*time.Second // the next stall after the longest backoff, and the transfer
+	)
+	inWorld(t, rtt, func(w *world) {
+		t := w.t
+		seedsStore, mine := blockstore.NewMem(), blockstore.NewMem()
+		root := file(t, seedsStore, 1, 1<<20, 64<<10)
+		seedsHost, myHost := w.host(100*mbit, 100*mbit), &deafHost{Host: w.host(100*mbit, 100*mbit), until: time.Now().Add(heldUp)}
+		seed := w.run(seedsHost, exchange.Options{Links: linksOf, Store: seedsStore})
+		x := w.run(myHost, exchange.Options{Links: linksOf, Store: mine})
+		connect(t, myHost, seedsHost)
+
+		// As with a ticket, the seed is known to have the file, so its answer is awaited through stalls.
+		session := x.Session(w.ctx)
+		session.Restrict(func(p peer.ID) bool { return p == seedsHost.ID() })
+		session.Fetch(root, exchange.Rarest)
+		time.AfterFunc(time.Until(myHost.until), func() { seed.Rejoin(w.ctx, myHost.ID()) })
+		time.Sleep(patience)
+
+		wantLeaves(t, mine, leavesOf(t, seedsStore, root))
+	})
+}
+
+// deafHost hands no stream to its handler that arrives before a time.
+type deafHost struct {
+	host.Host
+	until time.Time
+}
+
+func (h *deafHost) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
+	h.Host.SetStreamHandler(id, func(s network.Stream) {
+		if time.Now().Before(h.until) {
+			io.Copy(io.Discard, s)
+			s.Reset()
+			return
+		}
+		handle(s)
+	})
 }
 
 func wantLeaves(t *testing.T, store blockstore.Store, leaves []cid.Cid) {

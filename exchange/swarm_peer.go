@@ -145,6 +145,18 @@ func (d *driver) inboundEnded(ctx context.Context, p peer.ID, s network.Stream, 
 	}
 }
 
+// checkControl tests the control stream to a member that has stalled before its first frame. The member may have
+// restarted because its own stream never reached the handler, and only a write reveals that it has reset ours.
+func (d *driver) checkControl(ctx context.Context, p peer.ID) {
+	m := d.members[p]
+	if m == nil || m.inControl != nil {
+		return
+	}
+
+	// Channels are numbered from 1, so this frame has no effect. A second Ping would count as a second proof of the path.
+	d.x.spawn(func() { _ = d.x.writeControl(ctx, m, frame.Close{Channel: 0}) }) // an error restarts the member
+}
+
 // ping measures the round trip to a member, once. A seed has no other way to learn it, and the
 // times of requests include queues.
 func (d *driver) ping(ctx context.Context, m *member) {
