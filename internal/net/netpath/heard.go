@@ -54,6 +54,14 @@ func lastArrival(h host.Host, p peer.ID) arrival {
 // HeardSince reports whether Heard was called for a peer after t.
 func HeardSince(h host.Host, p peer.ID, t time.Time) bool { return lastArrival(h, p).at.After(t) }
 
+// LastHeard returns when Heard was called for a connection, or zero if the peer's last arrival was on another.
+func LastHeard(h host.Host, c network.Conn) time.Time {
+	if last := lastArrival(h, c.RemotePeer()); last.conn == c.ID() {
+		return last.at
+	}
+	return time.Time{}
+}
+
 // HeardSince reports whether the muxer or a Reader has got bytes on the path after t.
 func (e Estimate) HeardSince(t time.Time) bool {
 	return slices.ContainsFunc(e.conns, func(r reading) bool { return r.heard.After(t) })

@@ -66,8 +66,8 @@ func Of(h host.Host, p peer.ID) Estimate {
 func OfConn(h host.Host, c network.Conn) Estimate {
 	stats, _ := connstats.Of(c) // zero if there are none
 	above, heard := measureAbove(c)
-	if last := lastArrival(h, c.RemotePeer()); last.conn == c.ID() && last.at.After(heard) {
-		heard = last.at
+	if last := LastHeard(h, c); last.After(heard) {
+		heard = last
 	}
 
 	// The kernel sees only the way to a proxy that splits TCP, as satellite modems do.

@@ -51,11 +51,17 @@ func Probe(ctx context.Context, h host.Host, p peer.ID) {
 	}
 }
 
-// closeIfDead closes a connection that is silent for limit after a probe. A refused stream is a sign of life too.
+// closeIfDead closes a connection that is silent after a probe, for limit and the time of this host's own queue. A
+// refused stream is a sign of life too.
 func closeIfDead(ctx context.Context, h host.Host, c network.Conn, limit time.Duration) {
-	before := netpath.OfConn(h, c)
-	probe, cancel := context.WithTimeout(ctx, limit)
+	before, began := netpath.OfConn(h, c), time.Now()
+	probe, cancel := context.WithCancel(ctx)
 	defer cancel()
+	timeout := time.AfterFunc(limit, func() {
+		awaitQueue(probe, h, c.RemotePeer(), began)
+		cancel()
+	})
+	defer timeout.Stop()
 
 	if greet(probe, c) == nil {
 		netpath.Heard(h, c)
@@ -66,6 +72,25 @@ func closeIfDead(ctx context.Context, h host.Host, c network.Conn, limit time.Du
 	if timedOut && !netpath.OfConn(h, c).MovedSince(before) {
 		abandon(h, c)
 	}
+}
+
+// awaitQueue waits until an answer that a peer has sent by now must have arrived. A download from another peer can fill
+// this host's line for seconds, which the round trip of an idle connection does not show. So it greets the peer that has
+// sent data last, whose answer joins the same queue later. If none has sent any since the given time, there is no queue.
+func awaitQueue(ctx context.Context, h host.Host, silent peer.ID, since time.Time) {
+	var busy network.Conn
+	for _, c := range h.Network().Conns() {
+		if heard := netpath.LastHeard(h, c); c.RemotePeer() != silent && heard.After(since) {
+			busy, since = c, heard
+		}
+	}
+	if busy == nil {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, netpath.RTTMax)
+	defer cancel()
+	_ = greet(ctx, busy) // only the time matters
 }
 
 // greet sends a probe: it opens a stream, writes the greeting and waits for the first byte of the answer.

@@ -28,9 +28,13 @@ type world struct {
 	hosts  []host.Host
 }
 
-func inWorld(t *testing.T, f func(*world)) {
+func inWorld(t *testing.T, f func(*world)) { inWorldWith(t, fabric.Options{}, f) }
+
+func inWorldWith(t *testing.T, o fabric.Options, f func(*world)) {
+	o.Latency = func(_, _ netip.Addr) time.Duration { return 20 * time.Millisecond }
+	o.Seed = 1
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, fabric: fabric.New(fabric.Options{Latency: func(_, _ netip.Addr) time.Duration { return 20 * time.Millisecond }, Seed: 1})}
+		w := &world{T: t, fabric: fabric.New(o)}
 		defer func() {
 			for _, h := range w.hosts {
 				h.Close()
@@ -105,6 +109,58 @@ func TestProbeSparesASlowLine(t *testing.T) {
 		}
 		nic.SetLine(fabric.Line{})
 	})
+}
+
+// download has one host fetch endless data from another, until stop is called.
+func (w *world) download(to, from host.Host) (stop func()) {
+	from.SetStreamHandler("/bulk", func(s network.Stream) {
+		defer s.Reset()
+		for piece := make([]byte, 4<<10); ; {
+			if _, err := s.Write(piece); err != nil {
+				return
+			}
+		}
+	})
+	w.dial(to, from)
+	s, err := to.NewStream(w.Context(), from.ID(), "/bulk")
+	if err != nil {
+		w.Fatal(err)
+	}
+	go io.Copy(io.Discard, netpath.Reader(to, s))
+	return func() { s.Reset() }
+}
+
+func TestProbeBesideADownload(t *testing.T) {
+	fullModem := fabric.Line{Down: 200_000, Queue: 8 * time.Second}
+	for name, c := range map[string]struct {
+		line   fabric.Line
+		way    fabric.Cut // to the probed peer
+		within time.Duration
+	}{
+		"a live peer behind a full queue": {fullModem, fabric.Open, netpath.RTTMax},
+		"a dead peer behind a full queue": {fullModem, fabric.Hold, 5*time.Second + netpath.RTTMax},
+		"a dead peer on a good line":      {fabric.Line{Down: 10_000_000, Queue: 50 * time.Millisecond}, fabric.Hold, 5 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorldWith(t, fabric.Options{Congestion: true, Strict: true}, func(w *world) {
+				a, _ := w.host(c.line)
+				idle, nic := w.host(fabric.Line{})
+				sender, _ := w.host(fabric.Line{})
+				w.dial(a, idle)
+				defer w.download(a, sender)()
+				time.Sleep(time.Minute) // of virtual time, in which the queue fills
+				nic.SetGroup(1)
+				w.fabric.SetCut(0, 1, c.way)
+
+				began := time.Now()
+				redial.Probe(w.Context(), a, idle.ID())
+				connected, took := redial.Connected(a, idle.ID()), time.Since(began)
+				if connected != (c.way == fabric.Open) || took > c.within {
+					t.Errorf("after %v: connected %v", took, connected)
+				}
+			})
+		})
+	}
 }
 
 func TestDialIgnoresBackoff(t *testing.T) {
