@@ -55,7 +55,7 @@ func TestCrossedRestartsEnd(t *testing.T) {
 	}
 }
 
-// libp2p resets a stream whose protocol is not named within ten seconds, as happens on a crowded slow line. If that is
+// A host resets a stream before any handler if it exceeds a resource limit, or names its protocol too late. If that is
 // the seed's first control stream, the seed restarts, and the downloader has no stream whose end could tell it so.
 func TestRestartOfAnUnheardPeerIsNoticed(t *testing.T) {
 	const (

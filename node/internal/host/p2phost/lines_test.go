@@ -156,6 +156,7 @@ func TestIdentifyBehindAFullQueue(t *testing.T) {
 }
 
 func TestAStreamMayNameItsProtocolLate(t *testing.T) {
+	const delay = 110 * time.Second // an outage of a minute, and TCP's backoff after it
 	synctest.Test(t, func(t *testing.T) {
 		f := fabric.New(fabric.Options{})
 		t.Cleanup(func() { f.Close() })
@@ -167,13 +168,18 @@ func TestAStreamMayNameItsProtocolLate(t *testing.T) {
 		b.SetStreamHandler("/late", func(network.Stream) { handled.Store(true) })
 		must.Succeed(t, a.Connect(t.Context(), *host.InfoFromHost(b)))
 
-		s := must.Get(a.Network().NewStream(t.Context(), b.ID()))
-		must.Get(io.WriteString(s, "\x13/multistream/1.0.0\n"))
-		time.Sleep(negotiationTime - time.Second)
-		must.Get(io.WriteString(s, "\x06/late\n"))
+		began := time.Now()
+		late, nameless := must.Get(a.Network().NewStream(t.Context(), b.ID())), must.Get(a.Network().NewStream(t.Context(), b.ID()))
+		must.Get(io.WriteString(late, "\x13/multistream/1.0.0\n"))
+		time.Sleep(delay)
+		_, err := io.WriteString(late, "\x06/late\n")
 		time.Sleep(time.Second)
 		if !handled.Load() {
-			t.Error("the stream is not handled")
+			t.Errorf("the stream is not handled: %v", err)
+		}
+
+		if _, err := io.ReadAll(nameless); err == nil || time.Since(began) > negotiationTime {
+			t.Errorf("a stream without a name ends after %v: %v", time.Since(began), err)
 		}
 	})
 }

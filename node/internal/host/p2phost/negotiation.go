@@ -11,8 +11,9 @@ import (
 	"go.uber.org/fx"
 )
 
-// negotiationTime is how long an inbound stream may take to name its protocol: as long as its connection may be silent.
-const negotiationTime = pingPeriod + pongTime
+// negotiationTime is how long an inbound stream may take to name its protocol: as long as the exchange awaits an answer.
+// The keepalive's time is too short, since a connection lives on while later packets pile up behind a lost one.
+const negotiationTime = 2 * time.Minute
 
 // awaitNegotiation replaces the host's 10 s, which have no option, with negotiationTime. On a congested line of any
 // transport the name can be that late, and a reset then loses data that the peer takes for sent.
