@@ -45,11 +45,12 @@ func (c *contacts) list() []knownPeer {
 	return slices.Clone(c.peers)
 }
 
-// update merges the routing table's current peers into the list.
-func (c *contacts) update(table []knownPeer) {
+// update merges the routing table's current peers into the list. It reads them under the lock, so that it cannot bring
+// back a peer that has left the table and was then forgotten.
+func (c *contacts) update(table func() []knownPeer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.peers = merge(table, c.peers, time.Now())
+	c.peers = merge(table(), c.peers, time.Now())
 }
 
 // forget removes a peer, so that the next snapshot omits it.

@@ -154,7 +154,9 @@ const ShelfMax = recordsPerDayMax
 func (d *DHT) SetCensus(sizes ...int) { d.census.set(sizes) }
 
 // Remember adds a peer to those that were once in the table.
-func (d *DHT) Remember(p peer.AddrInfo) { d.contacts.update([]knownPeer{{p, time.Now()}}) }
+func (d *DHT) Remember(p peer.AddrInfo) {
+	d.contacts.update(func() []knownPeer { return []knownPeer{{p, time.Now()}} })
+}
 
 // SizeByHearsay is the size of the network as peers far from a key tell it.
 func (d *DHT) SizeByHearsay(ctx context.Context, key keyspace.Key) int {

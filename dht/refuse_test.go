@@ -1,13 +1,19 @@
 package dht_test
 
 import (
+	"runtime"
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
+	"github.com/libp2p/go-libp2p/p2p/host/peerstore/pstoremem"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // TestRefusedPeersStayOutside connects to a refused peer, of whom all others tell.
@@ -28,10 +34,35 @@ func TestRefusedPeersStayOutside(t *testing.T) {
 	}
 }
 
+// watchedPeerstore lets a test act in the middle of a snapshot, which reads the addresses of the table's peers.
+type watchedPeerstore struct {
+	peerstore.Peerstore
+	peerstore.CertifiedAddrBook
+	watched   peer.ID
+	afterRead chan func() // holds what follows the next read of that peer
+}
+
+func (s watchedPeerstore) PeerInfo(p peer.ID) peer.AddrInfo {
+	info := s.Peerstore.PeerInfo(p)
+	if p != s.watched {
+		return info
+	}
+
+	select {
+	case f := <-s.afterRead:
+		f()
+	default:
+	}
+	return info
+}
+
 func TestDroppedPeerIsForgotten(t *testing.T) {
 	nodes := swarm(t, 4, dht.Options{})
-	store := newStore()
-	n := start(t, dht.Options{Store: store, SnapshotInterval: 10 * time.Millisecond, Bootstrap: []peerInfo{nodes[0].info()}})
+	p := nodes[3].host.ID()
+	store, memory := newStore(), must.Get(pstoremem.NewPeerstore())
+	peers := watchedPeerstore{memory, memory, p, make(chan func(), 1)}
+	o := dht.Options{Store: store, SnapshotInterval: 10 * time.Millisecond, Bootstrap: []peerInfo{nodes[0].info()}}
+	n := startWith(t, o, libp2p.Peerstore(peers))
 	saved := func() int {
 		b, err := store.Get(t.Context(), dsKey("/table/p2pnode"))
 		if err != nil {
@@ -44,9 +75,20 @@ func TestDroppedPeerIsForgotten(t *testing.T) {
 		return peers
 	}
 	testbed.Await(t, deadline, "snapshot", func() bool { return saved() == 4 })
-	p := nodes[3].host.ID()
-	nodes[3].stop()
-	n.Drop(p)
+
+	// The worst moment for a drop is when a snapshot has listed the table, and has yet to save it.
+	dropped := make(chan struct{})
+	peers.afterRead <- func() {
+		nodes[3].stop()
+		go func() {
+			n.Drop(p)
+			close(dropped)
+		}()
+		for n.Knows(p) {
+			runtime.Gosched()
+		}
+	}
+	testbed.Await(t, deadline, "the drop", func() bool { return notify.Closed(dropped) })
 	if n.Knows(p) {
 		t.Error("the dropped peer is in the table")
 	}

@@ -45,7 +45,7 @@ func (d *DHT) saveTable(ctx context.Context, c *core) {
 			return
 		}
 
-		d.contacts.update(table)
+		d.contacts.update(func() []knownPeer { return tablePeers(c) })
 		if err := d.snapshots.save(context.WithoutCancel(ctx), snapshot{snapshotVersion, last, d.census.list(), d.contacts.list()}); err != nil {
 			d.log.Warn("save routing table", "error", err)
 			return
@@ -84,11 +84,11 @@ func (d *DHT) restoreTable(c *core, known []knownPeer) {
 // unless Options.Refuse bans it.
 func (d *DHT) Drop(p peer.ID) {
 	for _, d := range d.all() {
-		d.contacts.forget(p)
 		d.book.Remove(p)
 		if c, _ := d.gate.peek(); c != nil {
 			c.RoutingTable().RemovePeer(p)
 		}
+		d.contacts.forget(p) // last, since a snapshot copies the table into the contacts
 	}
 }
 
