@@ -32,6 +32,7 @@ func TestPastHistories(t *testing.T) {
 	for name, seed := range map[string]uint64{
 		"the winning plain edit keeps a deleted letter": 8032,
 		"a deletion crosses the move of its letter":     70486,
+		"a carry appends ahead of a deleted letter":     1799164880035,
 	} {
 		t.Run(name, func(t *testing.T) { playHistories(t, seed, 1) })
 	}

@@ -82,8 +82,7 @@ func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]ele
 	for _, t := range twins {
 		counterparts[t.mine.number()] = t.theirs
 	}
-	first := m.mine.elements[0]
-	last := m.mine.elements[len(m.mine.elements)-1]
+	first, last := m.mine.edges()
 	theirs := m.theirs.elements
 
 	to := theirs[0].start() // the place in their insertion that corresponds to the next element
@@ -154,8 +153,7 @@ func (c *correction) surroundings(m merge) (list []element) {
 		n := c.stretches[i].Inserted
 		return !c.own.has(n) && c.saw(n, c.own) && !c.saw(n, m.theirs.run)
 	}
-	first := m.mine.elements[0]
-	last := m.mine.elements[len(m.mine.elements)-1]
+	first, last := m.mine.edges()
 	start, end := first.index, last.index
 	for belongs(start - 1) {
 		start--

@@ -30,6 +30,13 @@ type insertion struct {
 	isCopy   bool // it is the whole value that a conversion has written
 }
 
+// edges returns an element of the insertion's first stretch in the outline, and one of its last. They need not be its first
+// and last element, because a carry may put a new code point ahead of a deleted one that it follows in the plain value.
+func (in *insertion) edges() (first, last element) {
+	byIndex := func(a, b element) int { return a.index - b.index }
+	return slices.MinFunc(in.elements, byIndex), slices.MaxFunc(in.elements, byIndex)
+}
+
 // sequence withdraws the run's insertions into a text or list that lose against another run.
 func (c *correction) sequence() {
 	k := c.newContest()
