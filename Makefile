@@ -172,7 +172,7 @@ reach: KEEP = $(or $(TMPDIR),/tmp)/reach-$(shell git rev-parse --short HEAD)
 reach:
 	for t in $(TABLES); do $(GO) run ./testground reach -table $$t -keep "$(KEEP)" -only "$(ONLY)" -out dist/reach.md || exit; done
 
-# Documents compared with Yjs, Loro and Automerge, which npm installs and Node.js 20 runs, and go-ds-crdt.
+# Documents compared with Yjs, Loro and Automerge, which npm installs and Node.js 26 runs, and go-ds-crdt.
 # EDITING_TRACES must name the folder of the public editing traces, by its absolute path.
 bench-crdt:
 	$(GO) -C $(RIVALS) run ./crdt -out "$(CURDIR)/dist/crdt.md"

@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-latest
     container:
       # The script installs Debian's packages by name. Tests of power loss and NAT mount disks and make namespaces.
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --shm-size=4g --volume /dev:/dev
     timeout-minutes: 45
     steps:

@@ -1,6 +1,6 @@
 module github.com/p2pnode/p2pnode/testground/internal/bench/external/kubo
 
-go 1.26.5
+go 1.27.0
 
 require (
 	contrib.go.opencensus.io/exporter/prometheus v0.4.2 // indirect

@@ -77,7 +77,7 @@ type versus struct {
 func run(ctx context.Context, args []string) (err error) {
 	v := &versus{log: os.Stderr, saved: make(map[string]result)}
 	flags := flag.NewFlagSet("crdt", flag.ContinueOnError)
-	flags.StringVar(&v.node, "node", "node", "Node.js, version 20 or newer")
+	flags.StringVar(&v.node, "node", "node", "Node.js, version 26 or newer")
 	only := flags.String("only", "", "run only measurements with this `text` in their names; | separates alternatives")
 	skip := flags.String("skip", "", "leave out this `rival`, such as the slow Automerge")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
