@@ -36,7 +36,7 @@ type backend struct {
 	service blockservice.BlockService
 	screen  *screen
 	names   namesys.NameSystem
-	types   *lru.Cache[typeKey, string]
+	types   *lru.Cache[cid.Cid, string]
 	buffers recycle.Pool // of responses
 	// over returns a backend that reads only from the given store.
 	over func(blockstore.Blockstore) (*gateway.BlocksBackend, error)
@@ -76,7 +76,7 @@ func newBackend(source func(ctx context.Context) block.Getter, local *screen, o 
 	if err != nil {
 		return nil, err
 	}
-	types, err := lru.New[typeKey, string](typesMax)
+	types, err := lru.New[cid.Cid, string](typesMax)
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (ga
 	c := md.LastSegment.RootCid()
 	if f := fetchOf(ctx); f != nil && read {
 		f.limitListing()
-		f.hold(ctx, c)
+		f.hold(c)
 	}
 
 	otherCodec := c.Type() != cid.DagProtobuf && c.Type() != cid.Raw
@@ -165,9 +165,6 @@ func (b *backend) find(ctx context.Context, p path.ImmutablePath, read bool) (ga
 		return md, nil, nil
 	}
 	n, err := b.reader.node(ctx, c, pathOf(p))
-	if _, isFile := n.(*download); isFile {
-		auditOf(ctx).stream(c)
-	}
 	return md, n, err
 }
 
@@ -181,8 +178,7 @@ func (b *backend) GetAll(ctx context.Context, p path.ImmutablePath) (gateway.Con
 	if len(md.LastSegmentRemainder) > 0 {
 		return md, nil, blame(fmt.Errorf("archive %s: neither a file nor a directory", p))
 	}
-	f.hold(ctx, md.LastSegment.RootCid())
-	auditOf(ctx).stream(md.LastSegment.RootCid())
+	f.hold(md.LastSegment.RootCid())
 	n, err := b.reader.node(ctx, md.LastSegment.RootCid(), pathOf(p))
 	if err == nil && f.head { // boxo would archive all of it
 		return md, files.NewBytesFile(nil), n.Close()
@@ -233,7 +229,6 @@ func (b *backend) resolve(ctx context.Context, p path.ImmutablePath) (md gateway
 		}
 		return md, err
 	}
-	auditOf(ctx).reach(md.LastSegment.RootCid())
 	return md, b.screen.checkBlock(ctx, md.LastSegment.RootCid())
 }
 

@@ -135,7 +135,7 @@ func (s session) GetBlock(ctx context.Context, c cid.Cid) (blocks.Block, error) 
 	}
 
 	if s.fetch != nil {
-		if err := errors.Join(s.fetch.spend(b), s.fetch.descend(b), auditOf(ctx).read(ctx, c)); err != nil {
+		if err := errors.Join(s.fetch.spend(b), s.fetch.descend(b)); err != nil {
 			return nil, err
 		}
 	}

@@ -48,13 +48,10 @@ func (b *backend) GetCAR(ctx context.Context, p path.ImmutablePath, params gatew
 
 	root := md.LastSegment.RootCid()
 	if err == nil {
-		if params.Scope != gateway.DagScopeBlock {
-			auditOf(ctx).stream(root)
-		}
 		if f.head {
 			return md, http.NoBody, nil
 		}
-		f.hold(ctx, root)
+		f.hold(root)
 	}
 	f.limitStream(true)
 

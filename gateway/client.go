@@ -72,13 +72,6 @@ func (c *client) leave() {
 	}
 }
 
-// WriteHeader sends the header of every answer that depends on content, so this is where private ones are marked.
-func (c *client) WriteHeader(status int) {
-	ctx := c.request.Context()
-	auditOf(ctx).seal(ctx, c.Header(), status)
-	c.ResponseWriter.WriteHeader(status)
-}
-
 // Write blocks until the client has read p or the write deadline passes. If that takes longer than pausedAfter, a timer
 // pauses the request, and Write must get a slot again before it returns.
 func (c *client) Write(p []byte) (int, error) {

@@ -18,9 +18,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/content/nodecache"
 )
 
-// visitorHoldMax covers most responses. A hold keeps a whole DAG against eviction, with the leaves that are sent
+// holdMax covers most responses. A hold keeps a whole DAG against eviction, with the leaves that are sent
 // already, so the pace of a stranger must not decide how long it lasts.
-const visitorHoldMax = 2 * time.Second
+const holdMax = 2 * time.Second
 
 // arrivalRateMin is the rate in bytes/s at which an unfinished block keeps its request alive. Eight requests on a line of
 // 64 kbit/s reach it.
@@ -210,9 +210,9 @@ func (f *fetch) sends(d *download) {
 	f.sending = d
 }
 
-// hold keeps the DAG below c in the local store until the client pauses, and for a visitor at most visitorHoldMax.
+// hold keeps the DAG below c in the local store until the client pauses, and at most for holdMax.
 // After that a block that was removed is fetched again.
-func (f *fetch) hold(ctx context.Context, c cid.Cid) {
+func (f *fetch) hold(c cid.Cid) {
 	if f.holder == nil {
 		return
 	}
@@ -220,11 +220,8 @@ func (f *fetch) hold(ctx context.Context, c cid.Cid) {
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.holds = append(f.holds, release)
-	if !FromOwner(ctx) {
-		limit := time.AfterFunc(visitorHoldMax, release)
-		f.holds = append(f.holds, func() { limit.Stop() })
-	}
+	limit := time.AfterFunc(holdMax, release)
+	f.holds = append(f.holds, release, func() { limit.Stop() })
 }
 
 // release ends the request's holds, and returns its share of listingsSizeMax.

@@ -10,7 +10,6 @@ import (
 	"github.com/gabriel-vasile/mimetype"
 	"github.com/ipfs/boxo/gateway"
 	boxopath "github.com/ipfs/boxo/path"
-	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -19,12 +18,6 @@ import (
 // typesMax is how many files' types are remembered, so that a player's ranges read the first leaf only once.
 const typesMax = 2048
 
-// typeKey identifies a remembered type. The owner may have read a first leaf that is hidden from visitors.
-type typeKey struct {
-	file  cid.Cid
-	owner bool
-}
-
 // typeOfRange returns the Content-Type for a range that does not begin at 0, or "" if the file's name tells it. It is
 // the type of the whole file, because browsers refuse a range of media that has another.
 func (b *backend) typeOfRange(ctx context.Context, root block.Block) string {
@@ -32,8 +25,7 @@ func (b *backend) typeOfRange(ctx context.Context, root block.Block) string {
 	if mime.TypeByExtension(path.Ext(f.fileName(ctx))) != "" {
 		return ""
 	}
-	key := typeKey{root.Cid(), FromOwner(ctx)}
-	if known, ok := b.types.Get(key); ok {
+	if known, ok := b.types.Get(root.Cid()); ok {
 		return known
 	}
 
@@ -49,7 +41,7 @@ func (b *backend) typeOfRange(ctx context.Context, root block.Block) string {
 	}
 
 	detected := mimetype.Detect(start).String()
-	b.types.Add(key, detected)
+	b.types.Add(root.Cid(), detected)
 	return detected
 }
 

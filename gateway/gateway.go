@@ -12,7 +12,7 @@
 // The HTTP semantics are those of boxo's gateway, tested with the public conformance suite. This package adds
 // protection from DNS rebinding and forged requests (hosts.go, origin.go), time and block limits per request
 // (fetch.go), bounded read-ahead (files.go), few and large writes (body.go, socket.go), slow and paused clients
-// (client.go, pause.go), RFC 9110 ranges (ranges.go, filetype.go), rules for caches (caches.go, privacy.go), denylists
+// (client.go, pause.go), RFC 9110 ranges (ranges.go, filetype.go), rules for caches (caches.go), denylists
 // and restricted modes (screen.go), CARs of any DAG (car.go), HTML pages (pages.go, listing.go), and a fast path for the
 // most common request (quick.go).
 //
@@ -63,12 +63,12 @@ const (
 // New returns the gateway's handler.
 //
 // source is called once for each request that needs a session, which may use the network and lives until ctx ends.
-// local never uses the network, and alone answers only-if-cached requests. Both receive the request's context, for
-// [FromOwner]. They may have these methods:
+// local never uses the network, and alone answers only-if-cached requests. Every client, and every web page, can read
+// what they return, so a node passes its public view. They may have these methods:
 //
 //	Phase() string                      // session: the wait to report on a timeout
 //	Stream(root cid.Cid, whole bool)    // session: receives the file being read
-//	Hold(root cid.Cid) (release func()) // local: holds a DAG until the client pauses, for a visitor at most 2 s
+//	Hold(root cid.Cid) (release func()) // local: holds a DAG until the client pauses, at most for 2 s
 func New(source func(ctx context.Context) block.Getter, local block.Getter, o Options) (http.Handler, error) {
 	o = o.withDefaults()
 	hosts, err := newHosts(o)
@@ -160,7 +160,6 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("X-Content-Type-Options", "nosniff")
 
-	r = withOwner(r, h.options) // before admit, which removes headers
 	from, ok := h.hosts.admit(r)
 	vary(header, "Accept") // it chooses the format, also of an error
 	if r.Header.Get("X-Forwarded-Host") != "" {
@@ -207,7 +206,6 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if h.open(w, r, from) {
 		return
 	}
-	r = withAudit(r, h.options.Privacy)
 	if err := h.backend.screen.checkRequest(r, from); err != nil {
 		h.fail(w, r, trouble{status: http.StatusGone, message: err.Error()})
 		return

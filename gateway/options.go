@@ -42,14 +42,6 @@ type Options struct {
 	// LAN-only names: those without a dot, or in .local, .internal and .home.arpa.
 	LocalNetwork bool
 
-	// Owners lists the IDs of the users whose requests may be [FromOwner]. Without [ProvesOwner], a list matches no
-	// client. Default: the user of this process and, if that is a service account, also root and the login accounts.
-	Owners []int
-
-	// PublicOnly makes no request [FromOwner]. Set it behind a proxy that runs as an owner, and without [ProvesOwner]
-	// behind any proxy on this machine.
-	PublicOnly bool
-
 	// LocalhostInPlace makes localhost serve files without a redirect. Only web pages, which need their own origin,
 	// are redirected to {cid}.ipfs.localhost. Default: every path is, as under Hosts.
 	LocalhostInPlace bool
@@ -80,10 +72,6 @@ type Options struct {
 	// Lend reads the leaves of the local getter without hashing or allocating, such as node.Node.Lend. It must hide
 	// the blocks that the getter hides. Default: all blocks come from the getter.
 	Lend unixfs.Lender
-
-	// Privacy makes the owner's answers say "Cache-Control: no-store" if they may hold private content. Getters that
-	// use FromOwner need it. Default: no content is private.
-	Privacy Privacy
 
 	// Routing answers the paths below /routing/v1/, except at sites and subdomains. Default: they are not served.
 	Routing http.Handler

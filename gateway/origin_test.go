@@ -1,48 +1,27 @@
 package gateway_test
 
 import (
-	"context"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/ipfs/go-cid"
 	ipld "github.com/ipfs/go-ipld-format"
 
-	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
 )
 
 // loopbackRequest is a request as a loopback listener gets it from this machine.
 func loopbackRequest(target, host string, headers ...string) *http.Request {
-	ctx := context.WithValue(context.Background(), http.LocalAddrContextKey, loopbackConn().RemoteAddr())
-	r := httptest.NewRequestWithContext(ctx, http.MethodGet, target, nil)
-	r.RemoteAddr, r.Host = loopbackConn().LocalAddr().String(), host
+	r := httptest.NewRequest(http.MethodGet, target, nil)
+	r.RemoteAddr, r.Host = "127.0.0.1:4000", host
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Add(name, value)
 	}
 	return r
 }
-
-// loopbackConn returns the client's end of a connection that stays open, so that the gateway finds its user.
-var loopbackConn = sync.OnceValue(func() net.Conn {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		panic(err)
-	}
-	c, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		panic(err)
-	}
-	return struct {
-		net.Conn
-		kept net.Listener // from the garbage collector, which would close it
-	}{c, l}
-})
 
 func respond(h http.Handler, r *http.Request) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
@@ -91,53 +70,5 @@ func TestSiteServesNoForeignContent(t *testing.T) {
 				t.Errorf("sites %q: %s %s: status %d, %q", sites, r.Host, r.RequestURI, w.Code, w.Body)
 			}
 		}
-	}
-}
-
-// ownersOnly has its blocks only for the owner's requests.
-type ownersOnly struct{ block.Getter }
-
-func (o ownersOnly) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
-	if !gateway.FromOwner(ctx) {
-		return block.Block{}, &block.NotFoundError{Cid: c}
-	}
-	return o.Getter.Get(ctx, c)
-}
-
-func TestOnlyTheOwnerGetsPrivateBlocks(t *testing.T) {
-	d := newDAG(t)
-	dir := "/ipfs/" + d.directory(map[string]ipld.Node{"f": d.file([]byte("private"), 100, true), "big": d.file(noise(3000), 100, true)}).Cid().String()
-	private := ownersOnly{d.memory()}
-	open := func(local block.Getter, o gateway.Options) http.Handler {
-		h, err := gateway.New(always(private), local, o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return h
-	}
-	for _, local := range []block.Getter{private, &memory{}} {
-		h := open(local, gateway.Options{PathHosts: []string{"files.org"}, LocalhostInPlace: true})
-		for _, at := range []string{"/f", "/big", "/", "?format=car", "?format=tar", "?format=raw"} {
-			for _, host := range []string{"127.0.0.1:8080", "[::1]", "localhost"} {
-				if w := respond(h, loopbackRequest(dir+at, host)); w.Code != http.StatusOK {
-					t.Errorf("the owner gets %d for %s at %s", w.Code, at, host)
-				}
-			}
-			with := func(headers ...string) *http.Request { return loopbackRequest(dir+at, "127.0.0.1", headers...) }
-			remote, old, unknown := with(), with(), with().WithContext(t.Context())
-			remote.RemoteAddr, old.ProtoMinor = "192.0.2.1:4000", 0
-			for i, r := range []*http.Request{
-				remote, old, unknown, loopbackRequest(dir+at, "files.org"), loopbackRequest("http://127.0.0.1"+dir+at, "127.0.0.1"),
-				with("X-Forwarded-Host: localhost"), with("X-Forwarded-For: 127.0.0.1"), with("X-Forwarded-Proto: https"),
-				with("Forwarded: for=_hidden"), with("Via: 1.1 proxy"), with("X-Real-IP: 127.0.0.1"),
-			} {
-				if w := respond(h, r); w.Code != http.StatusGatewayTimeout {
-					t.Errorf("request %d for %s gets %d", i, at, w.Code)
-				}
-			}
-		}
-	}
-	if w := respond(open(private, gateway.Options{LocalNetwork: true}), loopbackRequest(dir+"/f", "127.0.0.1")); w.Code != http.StatusGatewayTimeout {
-		t.Errorf("a gateway that listens beyond loopback answers %d", w.Code)
 	}
 }

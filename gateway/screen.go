@@ -71,12 +71,7 @@ func (s *screen) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if inline {
 		return b, nil
 	}
-
-	b, err := s.local.Get(ctx, c)
-	if err != nil {
-		return block.Block{}, err
-	}
-	return b, auditOf(ctx).read(ctx, c)
+	return s.local.Get(ctx, c)
 }
 
 // lendLeaf is a unixfs.Lender for the leaves that Get would return, and counts them against the request's limits. It
@@ -96,7 +91,7 @@ func (s *screen) lendLeaf(ctx context.Context, c cid.Cid) (data []byte, release 
 	}
 
 	_, isLeaf := codec.LeafData(c, data)
-	if !isLeaf || auditOf(ctx).read(ctx, c) != nil || fetchOf(ctx).spendLeaf(c, len(data)) != nil {
+	if !isLeaf || fetchOf(ctx).spendLeaf(c, len(data)) != nil {
 		release()
 		return nil, nil, false
 	}
@@ -139,7 +134,6 @@ func (s *screen) checkRequest(r *http.Request, from origin) error {
 	if err != nil {
 		return nil // boxo explains it, or asks the backend
 	}
-	auditOf(r.Context()).reach(p.Root)
 	return cmp.Or(s.lists.CheckPath(unixfs.Path{Root: p.Root}), s.lists.CheckPath(p))
 }
 
@@ -195,7 +189,6 @@ func (b *backend) resolveName(ctx context.Context, p path.Path) (_ path.Immutabl
 	for _, hop := range hops {
 		fetchOf(ctx).addName(alias{hop[0], unixfs.Path{Root: to.Root, Segments: to.Segments[:max(0, len(to.Segments)-len(hop[1:]))]}})
 	}
-	auditOf(ctx).reach(to.Root)
 	return end, ttl, modified, cmp.Or(b.screen.checkBlock(ctx, to.Root), b.screen.checkPath(ctx, to))
 }
 

@@ -26,7 +26,7 @@ func Server(h http.Handler) *http.Server {
 		ReadTimeout:       30 * time.Second, // nothing that is served has a request body
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    64 << 10,
-		ConnContext:       withProof,
+		ConnContext:       withConn,
 	}
 	announceStop(s)
 	return s

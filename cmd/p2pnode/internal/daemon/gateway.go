@@ -9,13 +9,11 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
-	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/routingapi"
 	"github.com/p2pnode/p2pnode/gateway"
-	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/base/logs"
@@ -47,15 +45,17 @@ func OpenGateway(n *node.Node, addr string, log *slog.Logger) (Endpoint, error) 
 	return f, err
 }
 
+// newGateway serves a node's public view. No sign of a request tells the owner from a web page in her browser, or from
+// the client of her proxy.
 func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, error) {
-	o.Names = n
-	o.Denylist = n
-	o.Privacy = adapter.Of(n)
+	public := n.Public()
+	o.Names = public
+	o.Denylist = public
+	o.Lend = public.Lend
 	o.LocalNetwork = !l.Addr().(*net.TCPAddr).IP.IsLoopback()
-	views := gatewayViews{owner: n, public: n.Public()}
-	source := func(ctx context.Context) block.Getter { return session{views.of(ctx).Session(ctx), o.RetrievalTimeout} }
-	o.Lend = views.lend
-	h, err := gateway.New(source, views, o)
+
+	source := func(ctx context.Context) block.Getter { return session{public.Session(ctx), o.RetrievalTimeout} }
+	h, err := gateway.New(source, public.Local(), o)
 	if err != nil {
 		return Endpoint{}, errors.Join(err, l.Close())
 	}
@@ -64,22 +64,16 @@ func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, erro
 
 // openGateway opens the gateway that the configuration describes.
 func (d *Daemon) openGateway() error {
-	owners, err := d.config.GatewayOwnerIDs()
-	if err != nil {
-		return err
-	}
 	l, err := d.listenGateway()
 	if err != nil {
 		return err
 	}
-	d.warnOfUnprovenOwner(l)
 
 	domains := d.config.GatewaySubdomains
 	f, err := newGateway(d.node, l, d.withPolicy(gateway.Options{
 		Hosts:     domains,
 		PathHosts: d.config.GatewayHosts,
 		Sites:     d.config.GatewaySites,
-		Owners:    owners,
 		Logger:    d.log,
 		// An operator who has set domains expects the redirects that the specification of subdomain gateways asks for,
 		// on localhost as well.
@@ -108,16 +102,8 @@ func (d *Daemon) openGateway() error {
 	return nil
 }
 
-// warnOfUnprovenOwner tells the operator if a gateway on l takes every local client for its owner.
-func (d *Daemon) warnOfUnprovenOwner(l net.Listener) {
-	if !gateway.ProvesOwner && len(d.config.GatewayOwners) == 0 && l.Addr().(*net.TCPAddr).IP.IsLoopback() {
-		d.log.Warn("on this system the gateway serves private content to every local user; behind a proxy or on a shared machine, set gateway_owners to none")
-	}
-}
-
 // withPolicy adds the settings that limit the gateway's content, its waits and its concurrency.
 func (d *Daemon) withPolicy(o gateway.Options) gateway.Options {
-	o.PublicOnly = d.config.GatewayPublicOnly()
 	o.Trustless = d.config.GatewayTrustless
 	o.TrustlessHosts = d.config.GatewayTrustlessHosts
 	o.RetrievalTimeout = d.config.RetrievalTimeout()
@@ -131,7 +117,7 @@ func (d *Daemon) withPolicy(o gateway.Options) gateway.Options {
 	}
 	if d.config.GatewayRouting {
 		rules := provideraddr.Rules{Subnets: d.config.Subnets()}
-		o.Routing = routingapi.New(d.node, func(ctx context.Context, a ma.Multiaddr) bool { return gateway.FromOwner(ctx) || rules.Permits(a) })
+		o.Routing = routingapi.New(d.node, rules.Permits)
 	}
 	return o
 }
@@ -174,30 +160,6 @@ func localhost(addr *net.TCPAddr) (other net.Listener, ok bool) {
 		return other, true
 	}
 	return nil, !errno.Is(err, errno.AddrInUse) // or browsers would reach another program
-}
-
-// gatewayViews hides private blocks from every request but the owner's own. As a getter it has the stored blocks.
-type gatewayViews struct{ owner, public *node.Node }
-
-// of returns the view for a request. A context that does not identify the owner gets the public one.
-func (v gatewayViews) of(ctx context.Context) *node.Node {
-	if gateway.FromOwner(ctx) {
-		return v.owner
-	}
-	return v.public
-}
-
-func (v gatewayViews) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
-	return v.of(ctx).Local().Get(ctx, c)
-}
-
-func (v gatewayViews) lend(ctx context.Context, c cid.Cid) (data []byte, release func(), ok bool) {
-	return v.of(ctx).Lend(ctx, c)
-}
-
-// Hold keeps a DAG from collection while a response is sent.
-func (v gatewayViews) Hold(root cid.Cid) (release func()) {
-	return v.public.Local().(*node.Session).Hold(root)
 }
 
 // session is a fetch for the gateway that can report its phase.

@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// The gateway gives a private block to its owner, and answers others as it does for a block that is not there.
+// The gateway answers for a private block as it does for one that is not there, whoever asks.
 func TestGatewayHidesShares(t *testing.T) {
 	n, err := node.Open(t.Context(), node.Options{Offline: true})
 	if err != nil {
@@ -45,13 +45,14 @@ func TestGatewayHidesShares(t *testing.T) {
 		body, _ := io.ReadAll(resp.Body)
 		return resp.Status + " " + strings.ReplaceAll(string(body), c, "CID")
 	}
-	if got := get(private.Cid.String(), http.Header{}); got != "200 OK private" {
-		t.Errorf("the owner gets %q", got)
-	}
-	for _, cache := range []string{"", "only-if-cached"} {
-		proxied := http.Header{"X-Forwarded-For": {"198.51.100.7"}, "Cache-Control": {cache}}
-		if got, want := get(private.Cid.String(), proxied), get(absent.Cid.String(), proxied); got != want {
-			t.Errorf("a stranger gets %q, and for an absent block %q", got, want)
+	for _, header := range []http.Header{
+		{},
+		{"Origin": {"https://stranger.example"}},
+		{"X-Forwarded-For": {"198.51.100.7"}},
+		{"Cache-Control": {"only-if-cached"}},
+	} {
+		if got, want := get(private.Cid.String(), header), get(absent.Cid.String(), header); got != want {
+			t.Errorf("a request with %v gets %q, and for an absent block %q", header, got, want)
 		}
 	}
 }

@@ -2,6 +2,8 @@ package daemon
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,21 +13,23 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/gateway"
 	"github.com/p2pnode/p2pnode/internal/net/connlimit"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
 func TestGatewaySettings(t *testing.T) {
-	t.Setenv("P2PNODE_GATEWAY_OWNERS", "None")
 	t.Setenv("P2PNODE_GATEWAY_TRUSTLESS_HOSTS", "blocks.example.org")
 	t.Setenv("P2PNODE_GATEWAY_RETRIEVAL_TIMEOUT", "2s")
-	c, err := config.Load(t.TempDir())
+	dir := t.TempDir()
+	must.Do(os.WriteFile(filepath.Join(dir, "config.toml"), []byte(`gateway_owners = ["none"]`), 0o600)) // of an earlier release
+	c, err := config.Load(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	d := &Daemon{config: c, clients: connlimit.New(0)}
 
 	o := d.withPolicy(gateway.Options{})
-	if !o.PublicOnly || len(o.TrustlessHosts) != 1 || o.RetrievalTimeout != 2*time.Second || o.PauseMax != 12*time.Hour {
+	if len(o.TrustlessHosts) != 1 || o.RetrievalTimeout != 2*time.Second || o.PauseMax != 12*time.Hour {
 		t.Errorf("the gateway's options are %+v", o)
 	}
 }

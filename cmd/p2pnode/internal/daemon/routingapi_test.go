@@ -28,7 +28,7 @@ func open(t *testing.T, o node.Options) *node.Node {
 }
 
 func serveRouter(t *testing.T, n *node.Node, shows bool) string {
-	s := httptest.NewServer(routingapi.New(n, func(context.Context, ma.Multiaddr) bool { return shows }))
+	s := httptest.NewServer(routingapi.New(n, func(ma.Multiaddr) bool { return shows }))
 	t.Cleanup(s.Close)
 	return s.URL
 }

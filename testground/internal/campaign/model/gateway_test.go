@@ -9,34 +9,16 @@ import (
 	"net/http/httptest"
 	"time"
 
-	"github.com/ipfs/go-cid"
-
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/gateway"
-	"github.com/p2pnode/p2pnode/node"
 )
-
-// audience restricts a request as cmd/p2pnode does for its gateway.
-func audience(ctx context.Context, n *node.Node) *node.Node {
-	if gateway.FromOwner(ctx) {
-		return n
-	}
-	return n.Public()
-}
-
-// localBlocks is a node's store as its gateway sees it.
-type localBlocks struct{ node *node.Node }
-
-func (l localBlocks) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
-	return audience(ctx, l.node).Local().Get(ctx, c)
-}
 
 // request asks a gateway of the member for a block, from another machine.
 func (m *member) request(p *piece, cacheControl string, limit time.Duration) *httptest.ResponseRecorder {
 	if m.gateway == nil {
-		n := m.node
-		source := func(ctx context.Context) block.Getter { return audience(ctx, n).Session(ctx) }
-		h, err := gateway.New(source, localBlocks{n}, gateway.Options{LocalNetwork: true, Denylist: n})
+		n := m.node.Public()
+		source := func(ctx context.Context) block.Getter { return n.Session(ctx) }
+		h, err := gateway.New(source, n.Local(), gateway.Options{LocalNetwork: true, Denylist: n})
 		must(err, "make a gateway")
 		m.gateway = h
 	}

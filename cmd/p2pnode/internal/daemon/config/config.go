@@ -69,7 +69,6 @@ type Config struct {
 	GatewayRouting    bool
 	API               string
 
-	GatewayOwners           []string
 	GatewayTrustless        bool
 	GatewayTrustlessHosts   []string
 	GatewayRetrievalTimeout string
@@ -145,7 +144,6 @@ func (c *Config) Settings() []Setting {
 		{"gateway_subdomains", &c.GatewaySubdomains, []string(nil), "domains with wildcard DNS for a subdomain gateway, which gives each site its own origin: CID.ipfs.example.org", checkGatewayDomain},
 		{"gateway_sites", &c.GatewaySites, []string(nil), "domains whose DNSLink the gateway serves as a website; * for all", checkGatewayHost},
 		{"gateway_mode", &c.GatewayMode, GatewayFetch, "what the gateway serves: fetch for any content, no-fetch for blocks in the repo, pinned for pins and public shares", checkGatewayMode},
-		{"gateway_owners", &c.GatewayOwners, []string(nil), "users of this machine who get private content from the gateway; none serves only public content; if empty, the daemon's user and, if that is a service account, root and the login accounts", checkUser},
 		{"gateway_trustless", &c.GatewayTrustless, false, "serve only responses that clients can verify: blocks, CARs and IPNS records, but no files or sites", nil},
 		{"gateway_trustless_hosts", &c.GatewayTrustlessHosts, []string(nil), "host names that the gateway accepts, and under which it serves only verifiable responses, as with gateway_trustless", checkTrustlessHost},
 		{"gateway_retrieval_timeout", &c.GatewayRetrievalTimeout, "30s", "how long a gateway request may wait for its next content before it fails with 504; above 30s, a search that finds nothing is repeated until then", checkRetrievalTimeout},

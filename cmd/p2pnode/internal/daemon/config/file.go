@@ -20,6 +20,9 @@ import (
 // fileName is the configuration file in the repo.
 const fileName = "config.toml"
 
+// retiredKey is a setting of earlier releases, which a file may still have. It is ignored.
+const retiredKey = "gateway_owners"
+
 // Save sets one key in the configuration file of the repo in dir, keeping its comments
 // and order. In text, commas separate the members of a list.
 func Save(dir, key, text string) error {
@@ -147,6 +150,8 @@ func parseFile(path string, data []byte) (map[string]any, error) {
 		}
 		return nil, invalid("", "read %s: %v", path, err)
 	}
+
+	delete(file, retiredKey)
 
 	// The keys are sorted so that a file with several mistakes always gives the same error.
 	for _, key := range slices.Sorted(maps.Keys(file)) {

@@ -3,10 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os/user"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -28,42 +25,6 @@ func checkGatewayMode(text string) (string, error) {
 		return "", errors.New("trustless is a setting of its own, gateway_trustless, which combines with every mode")
 	}
 	return "", fmt.Errorf("%q is not fetch, no-fetch or pinned", text)
-}
-
-// noOwner is the entry of GatewayOwners that makes the gateway serve only public content.
-const noOwner = "none"
-
-// GatewayPublicOnly reports whether the gateway serves private content to no one.
-func (c *Config) GatewayPublicOnly() bool { return slices.Contains(c.GatewayOwners, noOwner) }
-
-// GatewayOwnerIDs returns the user IDs of GatewayOwners. Names are looked up only here, so that a deleted account does
-// not make the settings unreadable to every command.
-func (c *Config) GatewayOwnerIDs() (ids []int, _ error) {
-	if c.GatewayPublicOnly() {
-		return nil, nil
-	}
-	for _, text := range c.GatewayOwners {
-		if u, err := user.Lookup(text); err == nil {
-			text = u.Uid
-		}
-		id, err := strconv.Atoi(text)
-		if err != nil || id < 0 {
-			return nil, invalid("give the name of a local user, the number that id -u prints, or none",
-				"use gateway_owners (%s): %q is no user of this machine", c.Origin("gateway_owners"), text)
-		}
-		ids = append(ids, id)
-	}
-	return ids, nil
-}
-
-func checkUser(text string) (string, error) {
-	if strings.EqualFold(text, noOwner) {
-		return noOwner, nil
-	}
-	if strings.ContainsAny(text, " :*") {
-		return "", fmt.Errorf("%q is not a user's name or ID, or none", text)
-	}
-	return text, nil
 }
 
 func checkTrustlessHost(text string) (string, error) {

@@ -41,8 +41,8 @@ const (
 	keySizeMax = 256
 )
 
-// New returns the handler of /routing/v1/. shows reports whether the client of a request may learn an address.
-func New(n *node.Node, shows func(context.Context, ma.Multiaddr) bool) http.Handler {
+// New returns the handler of /routing/v1/. shows reports whether clients may learn an address.
+func New(n *node.Node, shows func(ma.Multiaddr) bool) http.Handler {
 	n = n.Public()
 	return &handler{node: n, lookups: make(chan struct{}, lookupsMax), next: server.Handler(router{n, shows},
 		server.WithRoutingTimeout(lookupTime), server.WithRecordsLimit(recordsMax), server.WithStreamingRecordsLimit(recordsMax),
@@ -107,14 +107,14 @@ func (h *handler) denial(kind, key string) error {
 // router adapts the node to boxo's server. A failed lookup is reported as one without results.
 type router struct {
 	node  *node.Node
-	shows func(context.Context, ma.Multiaddr) bool
+	shows func(ma.Multiaddr) bool
 }
 
 func (r router) FindProviders(ctx context.Context, c cid.Cid, _ int) (results.ResultIter[types.Record], error) {
 	next, stop := iter.Pull2(r.node.FindProviders(ctx, c))
 	return &stream{stop: stop, next: func() (types.Record, bool) {
 		p, err, more := next()
-		return r.recordOf(ctx, p), more && err == nil
+		return r.recordOf(p), more && err == nil
 	}}, nil
 }
 
@@ -123,13 +123,13 @@ func (r router) FindPeers(ctx context.Context, id peer.ID, _ int) (results.Resul
 	if err != nil {
 		return nil, routing.ErrNotFound
 	}
-	return results.ToResultIter(results.FromSlice([]*types.PeerRecord{r.recordOf(ctx, p)})), nil
+	return results.ToResultIter(results.FromSlice([]*types.PeerRecord{r.recordOf(p)})), nil
 }
 
-func (r router) recordOf(ctx context.Context, p peer.AddrInfo) *types.PeerRecord {
+func (r router) recordOf(p peer.AddrInfo) *types.PeerRecord {
 	record := &types.PeerRecord{Schema: types.SchemaPeer, ID: &p.ID}
 	for _, a := range p.Addrs {
-		if r.shows(ctx, a) {
+		if r.shows(a) {
 			record.Addrs = append(record.Addrs, types.Multiaddr{Multiaddr: a})
 		}
 	}
