@@ -195,15 +195,16 @@ func shareOf(s node.Share) Share {
 	return x
 }
 
-// share reads the share options of an add, or returns nil if it does not share. A client that does not ask for a
-// private ticket may be unable to read one, and gets a legacy ticket.
+// share reads the share options of an add, or returns nil if it does not share. The share is private unless the client
+// says otherwise: by public, or by private=false for a legacy ticket.
 func (p *params) share() *node.ShareOptions {
 	if !p.flag("share") {
 		return nil
 	}
-	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public"), Legacy: !p.flag("private"), Internet: p.flag("internet"),
+	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public"), Internet: p.flag("internet"),
 		Live: p.text("live"), Update: p.flag("update")}
-	if (o.Internet || o.Live != "") && (o.Public || p.text("private") == "") { // a client that knows these parameters proves tickets
+	o.Legacy = p.text("private") != "" && !p.flag("private")
+	if o.Public && (o.Internet || o.Live != "") { // a client that knows these parameters proves tickets
 		o.Legacy = false
 	}
 	if text := p.text("expires"); text != "" {
