@@ -74,6 +74,9 @@ type Options struct {
 	// LinkOrigins returns the schemes and hosts that those links have now, the best first. Nil: they are listed as paths.
 	LinkOrigins func() []string
 
+	// URLs serves private content to players and browsers. Nil: the url route fails.
+	URLs URLs
+
 	// Token, if not empty, must be in the Authorization header of every request,
 	// as "Bearer TOKEN".
 	Token string

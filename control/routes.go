@@ -86,6 +86,9 @@ func (s *server) fileRoutes() []route {
 		{"GET", "ls", s.events(with((*params).path, s.list))},
 		{"GET", "get", s.data(s.get)},
 		{"GET", "cat", s.data(s.cat)},
+		// api_url.go
+		{"POST", "url", s.events(with((*params).path, s.issueURL))},
+		{"POST", "url/end", s.events(s.endURLs)},
 		// api_assemble.go
 		{"POST", "assemble", s.events(s.assemble)},
 		{"POST", "assemble/{step}", s.events(s.assembleStep)},

@@ -5,6 +5,7 @@
 // control API.
 //
 // It serves files and directories by path and by subdomain, verifiable blocks and CARs, IPNS records and DNSLink sites.
+// All of that is public. [NewPrivate] serves one private root to clients that its caller has admitted.
 //
 // Invariant: a response that looks complete is complete. A block that is unavailable before the first byte causes a
 // 504 that names the phase of the search; after the first byte, the connection is aborted.
@@ -70,6 +71,14 @@ const (
 //	Stream(root cid.Cid, whole bool)    // session: receives the file being read
 //	Hold(root cid.Cid) (release func()) // local: holds a DAG until the client pauses, at most for 2 s
 func New(source func(ctx context.Context) block.Getter, local block.Getter, o Options) (http.Handler, error) {
+	h, err := newHandler(source, local, o)
+	if err != nil {
+		return nil, err
+	}
+	return gateway.NewHeaders(nil).WithDeprecatedXIpfsPath().ApplyCors().Wrap(h), nil
+}
+
+func newHandler(source func(ctx context.Context) block.Getter, local block.Getter, o Options) (*handler, error) {
 	o = o.withDefaults()
 	hosts, err := newHosts(o)
 	if err != nil {
@@ -97,7 +106,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 		return nil, fmt.Errorf("make gateway: register metrics: %w", err)
 	}
 
-	return gateway.NewHeaders(nil).WithDeprecatedXIpfsPath().ApplyCors().Wrap(&handler{
+	return &handler{
 		options:   o,
 		hosts:     hosts,
 		quick:     q,
@@ -108,7 +117,7 @@ func New(source func(ctx context.Context) block.Getter, local block.Getter, o Op
 		trustless: trustless,
 		slots:     make(chan struct{}, o.ConcurrencyMax),
 		paused:    semaphore.NewWeighted(memsize.Fit(pausedSizeMax)),
-	}), nil
+	}, nil
 }
 
 // routes are boxo's handlers for the kinds of origins.
@@ -151,6 +160,7 @@ type handler struct {
 	slots     chan struct{}
 	paused    *semaphore.Weighted // bytes of memory
 	listed    atomic.Int64        // bytes of directory blocks of the listings in progress
+	top       string              // the content path of a private handler's root; "" in a public one
 }
 
 // ServeHTTP first answers or refuses the requests that need no content, so that these take no slot. Any other request
@@ -180,9 +190,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:
 	case http.MethodConnect:
-		// The client uses the gateway as its proxy. It sends plain requests through the tunnel, which arrive on this
-		// connection.
-		w.WriteHeader(http.StatusOK)
+		tunnel(w, r)
 		return
 	default:
 		header.Set("Allow", "GET, HEAD, OPTIONS")
@@ -203,9 +211,13 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header.Set("Content-Security-Policy", sandbox)
 	}
 
-	if h.open(w, r, from) {
-		return
+	if !h.open(w, r, from) {
+		h.deliver(w, r, from)
 	}
+}
+
+// deliver answers a request for content.
+func (h *handler) deliver(w http.ResponseWriter, r *http.Request, from origin) {
 	if err := h.backend.screen.checkRequest(r, from); err != nil {
 		h.fail(w, r, trouble{status: http.StatusGone, message: err.Error()})
 		return
@@ -230,7 +242,7 @@ func (h *handler) boxo(from origin) http.Handler {
 	}
 
 	switch {
-	case from.inPlace:
+	case from.inPlace, h.isPrivate():
 		return mode.paths
 	case from.shared:
 		return mode.names

@@ -127,6 +127,9 @@ func (h *handler) list(w *response, r *http.Request, at string) {
 		page.Count = thousands(len(links)) + " entries"
 	}
 	page.Groups = h.groups(r, f, at, links)
+	if h.isPrivate() {
+		h.relink(&page, at)
+	}
 
 	w.promise(false)
 	h.write(w.client, http.StatusOK, "listing", page)

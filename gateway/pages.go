@@ -95,6 +95,9 @@ func (h *handler) fail(w http.ResponseWriter, r *http.Request, t trouble) {
 
 	header.Del("Content-Length")
 	p := t.page(r)
+	if h.isPrivate() { // both lead to content paths
+		p.Form, p.Up = false, ""
+	}
 	p.Status, p.Message = fmt.Sprintf("%d %s", t.status, http.StatusText(t.status)), t.message
 	h.write(w, t.status, "error", p)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/metrics"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/otlp"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/privateurl"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/version"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/base/logs"
@@ -97,6 +98,7 @@ type Daemon struct {
 	clients    *connlimit.Budget // of all HTTP servers
 	page       *page
 	links      *localLinks
+	urls       *privateurl.Server
 }
 
 // Endpoint is a server and its listener.
@@ -125,9 +127,11 @@ func (d *Daemon) open() error {
 	}
 
 	// The control API has up to three handlers, which share these options: on the socket, on a TCP port, and behind the
-	// web UI. The servers of the web UI and of local links start on demand.
+	// web UI. The servers of the web UI, of local links and of private addresses start on demand.
 	d.links = &localLinks{node: d.node, listen: d.config.Listen, clients: d.clients, log: d.log}
+	d.urls = privateurl.New(d.node, privateurl.Options{Handler: d.privateHandler, Clients: d.clients})
 	o := control.Options{
+		URLs:           d.urls,
 		LocalLink:      d.links.add,
 		LinkOrigins:    d.links.origins,
 		Profile:        d.config.AddProfile(),
@@ -259,6 +263,7 @@ func (d *Daemon) Close() error {
 	}
 	defer d.traces.Close()
 	d.links.closeIf(func() bool { return true })
+	_ = d.urls.Close() // its clients see their connections end
 	if err := d.page.close(); err != nil {
 		d.log.Warn("close the web UI", "err", err)
 	}

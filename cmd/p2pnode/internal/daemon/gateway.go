@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/http"
 	"strconv"
 	"time"
 
@@ -60,6 +61,17 @@ func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, erro
 		return Endpoint{}, errors.Join(err, l.Close())
 	}
 	return Endpoint{gateway.Server(h), gateway.WrapListener(l)}, nil
+}
+
+// privateHandler serves one root to the clients that know its address.
+func (d *Daemon) privateHandler(root gateway.Root) (http.Handler, error) {
+	n := d.node
+	o := gateway.Options{
+		Denylist: n, Lend: n.Lend, Logger: d.log,
+		RetrievalTimeout: d.config.RetrievalTimeout(), PauseMax: gatewayPauseMax,
+	}
+	source := func(ctx context.Context) block.Getter { return session{n.Session(ctx), o.RetrievalTimeout} }
+	return gateway.NewPrivate(root, source, n.Local(), o)
 }
 
 // openGateway opens the gateway that the configuration describes.

@@ -15,6 +15,6 @@ func Commands(e *env.Env) []*cobra.Command {
 	a := &app{e}
 	return []*cobra.Command{
 		shareCommand(a), getCommand(a), followCommand(a), sharesCommand(a), downloadsCommand(a), addCommand(a), catCommand(a),
-		lsCommand(a), pinCommand(a), carCommand(a), nameCommand(a), keyCommand(a), foldersCommand(a), receiveCommand(a),
+		urlCommand(a), lsCommand(a), pinCommand(a), carCommand(a), nameCommand(a), keyCommand(a), foldersCommand(a), receiveCommand(a),
 	}
 }

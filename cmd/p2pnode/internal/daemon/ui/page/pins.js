@@ -18,7 +18,7 @@ async function unpin(cid, name) {
 
 function pinRow(p) {
   const name = p.name || short(p.cid);
-  return row(p.cid, opener(name, () => browse(p.cid, name)),
+  return row(p.cid, opener(name, () => browse(p.cid, name, { isPublic: !p.private })),
     actions(button("Copy CID", name, () => copy(p.cid, "CID")), button("Unpin", name, () => unpin(p.cid, name))),
     more(p.name && short(p.cid), p.created && when(p.created), p.private && "private"));
 }

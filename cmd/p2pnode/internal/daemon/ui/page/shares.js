@@ -23,7 +23,7 @@ function ticketRow(t) {
   const { cid, folder, tickets } = t.share;
   const name = t.name || short(cid);
   const newest = t.id === tickets.at(-1).id; // the daemon prints no other one again
-  return row(t.id, opener(name, () => browse(cid, name)), actions(
+  return row(t.id, opener(name, () => browse(t.share.version ?? cid, name, { share: cid })), actions(
     newest && button("Show", name, async () => showShare(cid, await get("shares/ticket", { ref: cid }))),
     button("Withdraw", name, () => withdraw(t, name)),
   ), more(folder && "Folder", t.share.version && "live", size(t.share.size), t.expires ? `expires ${when(t.expires)}` : "never expires", t.internet && "internet",
