@@ -178,6 +178,7 @@ func baseClasses() []class {
 		{CodeNotFound, "", false, as[*unixfs.NotDirError]},
 		{CodeNotFound, "to list pins: p2pnode pin ls", false, is(node.ErrNotPinned)},
 		{CodeNotFound, "to list shares: p2pnode shares ls", false, is(node.ErrNotShared)},
+		{CodeAuth, "its issuer lists the tickets with p2pnode shares ls, and resumes this one with p2pnode shares resume, or ends it with p2pnode shares rm", true, is(node.ErrPaused)},
 		{CodeNotFound, "try again when the publisher or another follower is online", true, is(node.ErrNoVersion)},
 		{CodeUsage, "repeat the flags of the first share, or withdraw its ticket with p2pnode shares rm", false, is(node.ErrLiveTerms)},
 		{CodeUsage, "to download one version: p2pnode get", false, is(node.ErrNotLive)},

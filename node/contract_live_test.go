@@ -13,6 +13,8 @@ func liveMethods() []method {
 		{"node.Node.FollowingPins", 0, nil},
 		{"node.Node.Newest", varies, func(f *fixture) []any { return []any{live(f)} }},
 		{"node.Node.PinNewest", varies | takesZero, func(f *fixture) []any { return []any{live(f), "name", func(node.PinProgress) {}} }},
+		{"node.Node.ResumeShare", 0, func(f *fixture) []any { return []any{f.share} }},
+		{"node.Node.ResumeTicket", varies, func(f *fixture) []any { return []any{live(f)} }},
 		{"node.Node.UnpinNewest", varies, func(f *fixture) []any { return []any{must.Get(f.n.PinNewest(f.t.Context(), live(f), "", nil)).Follows} }},
 	}
 }

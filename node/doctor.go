@@ -141,6 +141,8 @@ func (d doctorTickets) Open(ctx context.Context, t ticket.Ticket) (root cid.Cid,
 	return s.Cid, errors.Is(err, ErrNetwork), err
 }
 
+func (d doctorTickets) Paused(ctx context.Context) []cid.Cid { return d.n.pausedContent(ctx) }
+
 func (d doctorTickets) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
 	return d.n.holders.Unlisted(c)
 }

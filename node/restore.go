@@ -42,6 +42,7 @@ type RestoreResult struct {
 	Skipped    int   `json:"skipped"`    // documents, keys or kinds of roots not restored
 	Keys       int   `json:"keys"`       // keys of IPNS names added
 	SameKey    bool  `json:"same_key"`   // this repo already had the private key of every restored one
+	Paused     int   `json:"paused"`     // shares with a paused ticket, also from an earlier restore
 }
 
 // Restore imports the content of other repos, even damaged ones: blocks, documents, the keys of IPNS names, and every
@@ -49,6 +50,8 @@ type RestoreResult struct {
 //
 // Each path is a repo or backup, a tar or tar.gz of one, a CAR file, or a folder of such files. Restore
 // does not modify them, and fails with fs.ErrNotExist for a path without content.
+//
+// A ticket that the repo did not have is paused until [Node.ResumeShare], since it may have been withdrawn after the backup.
 //
 // In-place roots come back with their paths, and are served when the files are there.
 //
@@ -102,5 +105,6 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	// first error is returned.
 	err = cmp.Or(err, n.resumeMoving(ctx))
 	err = cmp.Or(err, n.restoreWebLinks(ctx, webLinks))
+	res.Paused = len(n.pausedContent(ctx))
 	return RestoreResult(res), opError("restore", exportLocked(err))
 }

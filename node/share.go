@@ -72,6 +72,7 @@ type Share struct {
 	Public  bool      `json:"public,omitempty"`   // has a public ticket
 	Legacy  bool      `json:"legacy,omitempty"`   // has a legacy ticket
 	InPlace bool      `json:"in_place,omitempty"` // was shared with AddOptions.InPlace alone
+	Paused  bool      `json:"paused,omitempty"`   // has a paused ticket: see Node.ResumeShare
 
 	// A live share is listed by the CID of its key.
 	Live    string  `json:"live,omitempty"`   // see ShareOptions
@@ -184,7 +185,8 @@ func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
 
 func shareOf(s share.Share) Share {
 	return Share{Cid: s.Cid, Name: s.Newest().Name, Size: s.Size, Folder: s.Folder, Created: s.Created,
-		Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace, Live: string(s.Live.ID), Version: s.Live.Head.Root}
+		Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace, Paused: s.Paused(),
+		Live: string(s.Live.ID), Version: s.Live.Head.Root}
 }
 
 // FindShare returns the share of a root, or ErrNotShared.
@@ -212,6 +214,45 @@ func (n adapterAPI) FirstShares(ctx context.Context, limit int) (list []Share, m
 // error is ErrNotShared if there is no such share.
 func (n *Node) Unshare(ctx context.Context, root cid.Cid) error {
 	return n.do(ctx, "unshare "+root.String(), func(ctx context.Context) error { return n.shares.Unshare(ctx, root) })
+}
+
+// ResumeShare makes all paused tickets of a share work again. The error is ErrNotShared if there is no such share.
+//
+// Restore pauses each ticket that it adds, since a backup cannot know of later withdrawals. A paused ticket lets nobody
+// read, even if it is public, and a paused live share refuses new versions with ErrPaused. Followers wait meanwhile.
+func (n *Node) ResumeShare(ctx context.Context, root cid.Cid) error {
+	return n.do(ctx, "resume share "+root.String(), func(ctx context.Context) error {
+		s, err := n.shares.Resume(ctx, root)
+		if err != nil {
+			return err
+		}
+		return n.provide(ctx, s.Root().Advertise...)
+	})
+}
+
+// ResumeTicket is ResumeShare for one ticket, given its text or ID. It returns its share's root.
+func (n *Node) ResumeTicket(ctx context.Context, textOrID string) (cid.Cid, error) {
+	return admitCall(ctx, n, "resume ticket", func(ctx context.Context) (cid.Cid, error) {
+		id, err := ticketID(textOrID)
+		if err != nil {
+			return cid.Undef, err
+		}
+		s, err := n.shares.ResumeTicket(ctx, id)
+		if err != nil {
+			return cid.Undef, err
+		}
+		return s.Cid, n.provide(ctx, s.Root().Advertise...)
+	})
+}
+
+// pausedContent returns the content of each share that has a paused ticket.
+func (n *Node) pausedContent(ctx context.Context) (roots []cid.Cid) {
+	for _, s := range n.shares.Legible(ctx) {
+		if s.Paused() {
+			roots = append(roots, s.Content())
+		}
+	}
+	return roots
 }
 
 // Receivers reports the progress of the peers that fetch a share from this node.

@@ -21,6 +21,8 @@ var (
 	ErrExpired = ticket.ErrExpired
 	// ErrWithdrawn means a ticket that its issuer no longer accepts. A receiver learns of it when it fetches.
 	ErrWithdrawn = ticket.ErrWithdrawn
+	// ErrPaused means a ticket that its issuer has restored, and has not resumed yet: see [Node.ResumeShare].
+	ErrPaused = ticket.ErrPaused
 	// ErrNetwork means that a ticket is for another network.
 	ErrNetwork = errors.New("the ticket is for another network")
 )
@@ -35,6 +37,7 @@ type IssuedTicket struct {
 	Legacy  bool      `json:"legacy,omitempty"`
 
 	Internet bool `json:"internet,omitempty"` // its holders meet through the public IPFS network
+	Paused   bool `json:"paused,omitempty"`   // see Node.ResumeShare
 }
 
 // Ticket returns a share's newest ticket, with the node's current addresses. It waits up to 15 seconds for a pending
@@ -67,7 +70,7 @@ func (n *Node) Tickets(ctx context.Context, root cid.Cid) ([]IssuedTicket, error
 			return nil, err
 		}
 		for _, t := range s.Tickets {
-			list = append(list, IssuedTicket{t.Secret.ID(), t.Name, t.Created, t.Expires, t.Public, t.Legacy, t.Internet})
+			list = append(list, IssuedTicket{t.Secret.ID(), t.Name, t.Created, t.Expires, t.Public, t.Legacy, t.Internet, t.Paused})
 		}
 		return list, nil
 	})
@@ -81,19 +84,24 @@ func (n *Node) Withdraw(ctx context.Context, textOrID string) (_ cid.Cid, err er
 		return cid.Undef, fmt.Errorf("withdraw ticket: %w", err)
 	}
 	defer call.End(&err)
-	id := textOrID
-	if !ticket.IsID(id) {
-		t, err := ticket.Parse(textOrID)
-		if err != nil {
-			return cid.Undef, err
-		}
-		id = t.Secret.ID()
+	id, err := ticketID(textOrID)
+	if err != nil {
+		return cid.Undef, err
 	}
 	root, err := n.shares.Withdraw(ctx, id)
 	if err != nil {
 		return cid.Undef, fmt.Errorf("withdraw ticket %s: %w", id, err)
 	}
 	return root, nil
+}
+
+// ticketID returns the ID of a ticket that is given by its text or ID.
+func ticketID(textOrID string) (string, error) {
+	if ticket.IsID(textOrID) {
+		return textOrID, nil
+	}
+	t, err := ticket.Parse(textOrID)
+	return t.Secret.ID(), err
 }
 
 // OpenTicket accepts a ticket; read its content by the returned CID. The node exchanges that content only with peers

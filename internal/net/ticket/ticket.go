@@ -54,6 +54,8 @@ var (
 	ErrExpired = errors.New("the ticket has expired")
 	// ErrWithdrawn means a ticket that its issuer no longer accepts.
 	ErrWithdrawn = errors.New("the ticket was withdrawn by its issuer")
+	// ErrPaused means a ticket that its issuer has restored from a backup, and has not confirmed yet.
+	ErrPaused = errors.New("the ticket is paused, since its issuer was restored from a backup")
 )
 
 // Secret is the random value that only the holders of a ticket know.

@@ -65,6 +65,7 @@ type Restored struct {
 	Roots, Docs, Private, Skipped int
 	Keys                          int
 	SameKey                       bool
+	Paused                        int // the caller counts them
 }
 
 // ErrArchive means a tar that is cut off or damaged.

@@ -49,6 +49,9 @@ func (d *Doctor) Content(ctx context.Context, path unixfs.Path) iter.Seq[Finding
 				return
 			}
 		}
+		if d.isPaused(ctx, path.Root) && !yield(warning("a restore has paused a ticket of this content, so its holders get nothing", resumeShares).named("shares")) {
+			return
+		}
 		here, p := d.checkStored(ctx, path)
 		switch {
 		case !yield(here.named("here")), here.State == Problem:
@@ -250,6 +253,8 @@ func verdict(s search, all []holder) Finding {
 		return ok("the content can be fetched from " + count(n[holds], "provider"))
 	case n[holds] > 0:
 		return ok(fmt.Sprintf("the content can be fetched from %s, at the speed of a relay", count(n[holds], "provider")))
+	case n[paused] > 0:
+		return problem(cannot+"the sender has paused the ticket", askToResume)
 	case n[mute] > 0:
 		return problem(cannot+"no reachable provider answers block requests", retryProvider)
 	case n[lacks] > 0:

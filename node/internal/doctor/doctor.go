@@ -95,6 +95,9 @@ func (d *Doctor) checks(ctx context.Context) []check {
 	if f := d.checkBackup(); f.State != OK {
 		list = append(list, check{"backup", func(context.Context) Finding { return f }})
 	}
+	if f := d.checkPaused(ctx); f.State != OK {
+		list = append(list, check{"shares", func(context.Context) Finding { return f }})
+	}
 	if roots := d.inPlaceRoots(ctx); len(roots) > 0 {
 		list = append(list, check{"in-place", func(ctx context.Context) Finding { return d.checkInPlace(ctx, roots...) }})
 	}

@@ -30,6 +30,7 @@ const (
 	lacks     holding = "lacks it"
 	mute      holding = "reached, and says nothing"
 	withdrawn holding = "has withdrawn the ticket"
+	paused    holding = "has paused the ticket"
 	unproven  holding = "does not prove the ticket"
 	unreached holding = "not reached"
 )
@@ -45,6 +46,7 @@ type holder struct {
 const (
 	retryProvider = "retry in a minute, as the provider may be busy; p2pnode doctor PEER checks the connection to it"
 	addAgain      = "ask the provider to add the content again with p2pnode add PATH"
+	askToResume   = "ask the sender to resume it with p2pnode shares resume"
 	checkShare    = "ask the sender to check that p2pnode shares ls lists the ticket, and that its node is online"
 )
 
@@ -73,6 +75,8 @@ func (d *Doctor) ask(ctx context.Context, p peer.ID, root, c cid.Cid) holding {
 	switch err := d.Tickets.Introduce(ctx, p, root); {
 	case errors.Is(err, ticket.ErrWithdrawn):
 		return withdrawn
+	case errors.Is(err, ticket.ErrPaused):
+		return paused
 	case err != nil:
 		return unproven
 	}
@@ -92,6 +96,8 @@ func (h holding) finding(provider string) Finding {
 		return ok(provider + " has the content")
 	case withdrawn:
 		return problem(provider+" has withdrawn the ticket", newTicket)
+	case paused:
+		return warning(provider+" was restored from a backup, and has paused the ticket", askToResume)
 	case unproven:
 		return warning(provider+" failed the ticket proof, so it was not asked for the content", checkShare)
 	case lacks:

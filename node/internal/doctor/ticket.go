@@ -19,6 +19,8 @@ import (
 type Tickets interface {
 	// Open makes the content of a ticket known to the other methods.
 	Open(context.Context, ticket.Ticket) (root cid.Cid, otherNetwork bool, err error)
+	// Paused returns the content of each share that has a paused ticket.
+	Paused(context.Context) []cid.Cid
 	// Unlisted reports whether c is found by ticket alone, and returns the key of its provider records.
 	Unlisted(c cid.Cid) (key cid.Cid, ok bool)
 	// Providers yields the peers that may have c, without naming a private CID.
@@ -45,6 +47,8 @@ func checkTicket(t ticket.Ticket, otherNetwork bool, err error) Finding {
 	switch {
 	case otherNetwork:
 		return problem(err.Error(), "p2pnode get TICKET joins the ticket's network by itself; a private network also needs its key: p2pnode config set psk_file FILE")
+	case errors.Is(err, ticket.ErrPaused):
+		return problem(err.Error(), askToResume)
 	case errors.Is(err, holders.ErrNoVersion):
 		return problem(err.Error(), "try again when the publisher or another follower is online")
 	case err != nil:

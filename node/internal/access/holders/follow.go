@@ -90,11 +90,11 @@ func (h *Holders) followed(t *heldTicket) bool {
 // Newest returns the newest version of a live ticket that was issued or received.
 func (h *Holders) Newest(ctx context.Context, given ticket.Ticket) (Version, error) {
 	scope := newHeldTicket(given, time.Time{}).scope
-	t, _, err := h.current(scope)
+	t, _, err := h.currentToOwner(scope)
 	if err == nil && !t.issued {
 		err = h.awaitHead(ctx, t)
 	}
-	t, _, ended := h.current(scope)
+	t, _, ended := h.currentToOwner(scope)
 	if err := cmp.Or(ended, ctx.Err(), err); err != nil {
 		return Version{}, err
 	}
@@ -107,6 +107,9 @@ func (h *Holders) awaitHead(ctx context.Context, t *heldTicket) error {
 	var contactTime time.Duration
 	err := h.catchUp(ctx, t)
 	for err != nil {
+		if errors.Is(err, ticket.ErrPaused) {
+			return fmt.Errorf("%w, and no follower can be reached", err)
+		}
 		contactTime = max(contactTime, h.contactTimeAfter(t, err))
 		isOver := patience.Resumed || time.Since(began) >= min(contactTime, patience.Limit)
 		if isOver || dialerr.Gone(err) || h.validTicket(t.scope) == nil || !backoff.Sleep(ctx, redial.Pause) {
@@ -220,7 +223,7 @@ func (h *Holders) Follow(ctx context.Context, given ticket.Ticket, yield func(Ve
 		h.keepCurrent(ctx, t)
 	}
 	for last := (Version{}); ; {
-		t, news, err := h.current(scope)
+		t, news, err := h.currentToOwner(scope)
 		if given.Expired(time.Now()) { // its issuer forgets it then
 			err = ticket.ErrExpired
 		}

@@ -49,6 +49,15 @@ func (h *Holders) current(s labels.Scope) (_ *heldTicket, news <-chan struct{}, 
 	return t, news, t.ended()
 }
 
+// currentToOwner is current for this node's own reads, which a pause of its ticket does not concern.
+func (h *Holders) currentToOwner(s labels.Scope) (_ *heldTicket, news <-chan struct{}, _ error) {
+	t, news, err := h.current(s)
+	if errors.Is(err, ticket.ErrPaused) {
+		return t, news, nil
+	}
+	return t, news, err
+}
+
 // respondHead answers a long poll of headProtocolID. It returns this node's head as soon as that is newer than the
 // peer's, or else when the wait ends. A peer that has not proven a valid ticket gets only zeros.
 func (h *Holders) respondHead(ctx context.Context, s network.Stream, request []byte) []byte {

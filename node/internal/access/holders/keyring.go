@@ -35,6 +35,7 @@ type heldTicket struct {
 	previous cid.Cid      // the version before it, if issued
 	issued   bool
 	listed   bool // the root is advertised too
+	paused   bool // see share.Ticket
 	// withdrawn means that the issuer has refused it.
 	withdrawn bool
 }
@@ -59,6 +60,8 @@ func (t *heldTicket) ended() error {
 		return ticket.ErrExpired
 	case t.withdrawn:
 		return ticket.ErrWithdrawn
+	case t.paused:
+		return ticket.ErrPaused
 	}
 	return nil
 }
@@ -85,6 +88,7 @@ type ticketDAG struct {
 	applied   atomic.Pointer[Receipt]      // see Holders.Applied
 
 	issuerUnproven atomic.Bool // the peer that a received ticket names has never proven it
+	issuerPaused   atomic.Bool // its last answer was that the ticket is paused
 }
 
 // walkDAG lists the stored blocks of a ticket's DAG, unless an earlier walk found it complete. It reads no leaf,
@@ -258,6 +262,7 @@ func (h *Holders) replace(s share.Share) (internet bool) {
 	for _, x := range s.Tickets {
 		t := newHeldTicket(s.Ticket(x), x.Created)
 		t.dag, t.issued, t.listed = blocks, true, x.Public
+		t.paused = x.Paused
 		t.head, t.previous = s.Live.Head, s.Live.Previous
 		h.ring.put(t)
 		internet = internet || t.Internet

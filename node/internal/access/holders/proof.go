@@ -6,7 +6,9 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -27,7 +29,8 @@ import (
 // A tag is the HMAC-SHA256, keyed by the secret, of the role, the root and the IDs of initiator and responder, each
 // after its length as a varint. The connection authenticates both IDs, so a tag is of no use to another peer and
 // needs no nonce. The hint spares the responder all but a 256th of its tickets, and is too short to identify one.
-// The issuer announces a withdrawal by a request with the tag of that role.
+// The issuer announces a withdrawal by a request with the tag of that role. Its answer to the proof of a paused ticket is
+// the first half of the tag of that role. To a peer that knows no pause this is a broken stream, not a withdrawal.
 const protocolID = "/p2pnode/ticket/1"
 
 const (
@@ -35,6 +38,8 @@ const (
 	proofTime = 15 * time.Second
 	// answersPerPeerMax is how many proofs of one peer are answered at a time.
 	answersPerPeerMax = 32
+	// pausedSize is the length of the answer for a paused ticket, in bytes.
+	pausedSize = sha256.Size / 2
 )
 
 // A role is part of a tag, so that a peer cannot reflect a request as its answer.
@@ -44,7 +49,10 @@ const (
 	initiator  role = "p2pnode ticket initiator"
 	responder  role = "p2pnode ticket responder"
 	withdrawer role = "p2pnode ticket withdrawal"
+	pauser     role = "p2pnode ticket pause"
 )
+
+func (t *heldTicket) isPaused() bool { return errors.Is(t.ended(), ticket.ErrPaused) }
 
 func (t *heldTicket) hint() byte { return t.scope[0] }
 
@@ -57,7 +65,7 @@ func (t *heldTicket) tag(r role, from, to peer.ID) []byte {
 }
 
 // prove exchanges proofs with a connected peer. The error is ticket.ErrWithdrawn if the peer is the issuer and its
-// proof fails.
+// proof fails, and ticket.ErrPaused if the issuer says so.
 //
 // A new connection prompts several callers at once. They share one success, and each tries itself after a failure.
 func (h *Holders) prove(ctx context.Context, p peer.ID, t *heldTicket) error {
@@ -95,7 +103,15 @@ type runningProof struct {
 func (h *Holders) exchangeProofs(ctx context.Context, p peer.ID, t *heldTicket) error {
 	var answer []byte
 	err := redial.Across(ctx, h.net.Host, p, func() (err error) { answer, err = h.ask(ctx, p, t, initiator); return err })
+	paused := errors.Is(err, io.ErrUnexpectedEOF) && len(answer) >= pausedSize &&
+		hmac.Equal(answer[:pausedSize], t.tag(pauser, h.net.Host.ID(), p)[:pausedSize])
+	if p == t.Peer.ID && ctx.Err() == nil {
+		t.dag.issuerPaused.Store(paused)
+	}
+
 	switch {
+	case paused && p == t.Peer.ID:
+		return ticket.ErrPaused
 	case err != nil:
 		return fmt.Errorf("prove ticket to %s: %w", p, err)
 	case hmac.Equal(answer, t.tag(responder, h.net.Host.ID(), p)):
@@ -119,8 +135,10 @@ func (h *Holders) respond(ctx context.Context, s network.Stream, request []byte)
 	answer := make([]byte, sha256.Size)
 	rand.Read(answer) // it never fails
 	for _, t := range lookup(h, func(r keyring) []*heldTicket { return slices.Clone(r.byHint[request[0]]) }) {
-		switch {
-		case hmac.Equal(request[1:], t.tag(initiator, p, self)) && h.stillValid(ctx, t):
+		switch proves := hmac.Equal(request[1:], t.tag(initiator, p, self)); {
+		case proves && t.isPaused():
+			return t.tag(pauser, p, self)[:pausedSize]
+		case proves && h.stillValid(ctx, t):
 			h.grant(ctx, p, t)
 			answer = t.tag(responder, p, self)
 		case p == t.Peer.ID && hmac.Equal(request[1:], t.tag(withdrawer, p, self)):

@@ -2,6 +2,7 @@ package holders
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -55,6 +56,8 @@ func (s *session) get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (block
 	b, err := get(ctx, c, loan)
 	if why := s.ended.Load(); why != nil && err != nil && ctx.Err() == nil {
 		err = &refusal{*why}
+	} else if errors.Is(err, block.ErrNotFound) && s.ticket != nil && s.ticket.dag.issuerPaused.Load() {
+		err = &refusal{ticket.ErrPaused}
 	}
 	return b, err
 }

@@ -25,6 +25,12 @@ func (h *Holders) Own(secret ticket.Secret) (ticket.Ticket, bool) {
 	return ticket.Ticket{}, false
 }
 
+// IsPaused reports whether this node has issued a ticket that works again once it is resumed.
+func (h *Holders) IsPaused(secret ticket.Secret) bool {
+	t := lookup(h, func(r keyring) *heldTicket { return r.withKey(secret.Key()) })
+	return t != nil && t.isPaused()
+}
+
 // Gives reports whether the DAG of a valid ticket that this node has issued contains a block.
 func (h *Holders) Gives(ctx context.Context, secret ticket.Secret, c cid.Cid) bool {
 	t := h.withSecret(secret)

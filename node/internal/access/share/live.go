@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -55,7 +56,8 @@ func (s *Set) FindLive(id string) (found Share, _ error) {
 
 // Publish makes the stored DAG that x describes the newest version of the live share with an ID. Unless this is an
 // update, a missing share is made with the terms of t, and an unchanged root gets a new head too. So it does in the
-// first update since Open: followers may have a later version than a restored publisher knows.
+// first update since Open: followers may have a later version than a restored publisher knows. A paused
+// share takes no version.
 func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update bool) (Share, error) {
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
@@ -67,6 +69,8 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 	switch has := old.Newest(); {
 	case isNew:
 		old, err = newLive(id)
+	case has.Paused:
+		return Share{}, fmt.Errorf("publish under the ticket %s: %w", has.Secret.ID(), ticket.ErrPaused)
 	case err != nil, update && old.Content() == root && old.Live.Head.Sequence >= s.opened:
 		return old, err
 	case !update && (has.Public != t.Public || has.Internet != t.Internet || (has.Expires.IsZero() && !t.Expires.IsZero())):

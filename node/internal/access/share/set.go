@@ -141,12 +141,15 @@ func (s *Set) Get(ctx context.Context, root cid.Cid) (Share, error) {
 	return x, err
 }
 
-// Newest returns a share with its newest valid ticket alone. If all have expired a moment ago, it is the newest of
-// those.
+// Newest returns a share with its newest valid ticket alone, which is paused only if all are. If all have expired a
+// moment ago, it is the newest of those.
 func (s *Set) Newest(ctx context.Context, root cid.Cid) (Share, error) {
 	x, err := s.stored(ctx, root)
 	if valid := s.withValidTickets(x); len(valid.Tickets) > 0 {
 		x = valid
+	}
+	if working := x.without(isPaused); len(working.Tickets) > 0 {
+		x = working
 	}
 	if err == nil && s.Withdrawn(x.Newest().Secret) {
 		err = ErrNotShared
@@ -217,7 +220,7 @@ func (s *Set) merge(ctx context.Context, x Share) (changed bool, err error) {
 	}
 
 	// The blocks are labelled private before a ticket for them is stored.
-	if slices.ContainsFunc(x.Tickets, Ticket.NeedsProof) {
+	if slices.ContainsFunc(x.Tickets, Ticket.keepsPrivate) {
 		if err := s.o.Protect(ctx, x.Content()); err != nil {
 			return false, err
 		}
@@ -321,7 +324,8 @@ func (s *Set) Roots(ctx context.Context) (roots []retain.Root, err error) {
 }
 
 // Saved implements retain.RootSet. The first entry has no CID if there are withdrawals to adopt. Tickets that have
-// expired, or were withdrawn here or there, are left out, and so are shares without others.
+// expired, or were withdrawn here or there, are left out, and so are shares without others. Those that are new here are
+// paused.
 func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Saved, err error) {
 	theirs, err := readTombstones(ctx, state)
 	if err != nil {
@@ -337,6 +341,7 @@ func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Save
 		}
 		x := s.withValidTickets(r.share()).without(func(t Ticket) bool { _, is := theirs[t.Secret.ID()]; return is })
 		if len(x.Tickets) > 0 {
+			x = s.asRestored(ctx, x)
 			saved = append(saved, retain.Saved{Root: x.Root(), Adopt: func(ctx context.Context) (bool, error) { return s.merge(ctx, x) }})
 		}
 	}

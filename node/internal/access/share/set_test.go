@@ -131,7 +131,12 @@ func TestFormat1SharesAreLegacy(t *testing.T) {
 	must.Succeed(r.t, err)
 	old := format1{r.root, "letter", ticket.Secret{7}}
 	must.Succeed(r.t, ledger.Update(t.Context(), r.root, func(format1) format1 { return old }))
-	for _, r := range []repo{open(t, nil).restore(r.state), open(t, r.state)} {
+	restored := open(t, nil).restore(r.state)
+	if root := must.Get(open(t, restored.state).Root(t.Context(), r.root)); root.Audience != retain.TicketHolders || len(root.Advertise) > 0 {
+		t.Errorf("paused: got %+v", root)
+	}
+	must.Get(restored.Resume(t.Context(), r.root))
+	for _, r := range []repo{restored, open(t, r.state)} {
 		r.expect("kept", old.Secret, r.issue(share.Ticket{Name: "letter"}))
 		s, err := r.Get(t.Context(), r.root)
 		if root := s.Root(); err != nil || !s.Legacy() || s.Tickets[0].Name != "letter" || root.Audience != retain.Everyone || len(root.Advertise) != 2 {

@@ -7,11 +7,12 @@
 // labelled private (package labels). Package holders handles all communication with peers.
 //
 // Read share.go first, for the records, and then set.go. withdrawal.go and expiry.go end tickets, and tombstones.go
-// remembers the withdrawn ones. index.go lets each of these read only its own share; it is derived from the records, and
+// remembers the withdrawn ones. A restored ticket is paused (pause.go). index.go lets each of these read only its own share; it is derived from the records, and
 // any doubt rebuilds it. A live share is one whose content has versions. It is filed under a key, which signs the head
 // of each version (live.go).
 //
-// Invariant: a withdrawn ticket never becomes valid again, even if its content is shared again or restored.
+// Invariant: a withdrawn ticket never becomes valid again, even if its content is shared again or restored. A repo
+// that cannot know of the withdrawal has the ticket paused.
 package share
 
 import (
@@ -34,10 +35,14 @@ type Ticket struct {
 	Legacy  bool          `json:"legacy,omitempty"` // the root is not advertised, but served to everyone
 
 	Internet bool `json:"internet,omitempty"` // its holders meet through the public IPFS network
+	Paused   bool `json:"paused,omitempty"`   // it lets nobody read: see pause.go
 }
 
 // NeedsProof reports whether the ticket is the permission to read.
 func (t Ticket) NeedsProof() bool { return !t.Public && !t.Legacy }
+
+// keepsPrivate reports whether the share's blocks would be private if this were its only ticket.
+func (t Ticket) keepsPrivate() bool { return t.NeedsProof() || t.Paused }
 
 func (t Ticket) expired(now time.Time) bool { return !t.Expires.IsZero() && !now.Before(t.Expires) }
 
@@ -95,14 +100,15 @@ func (s Share) Ticket(t Ticket) ticket.Ticket {
 // Root returns the share's DAG, its audience and the keys of its provider records.
 func (s Share) Root() retain.Root {
 	r := retain.Root{Cid: s.Content(), Key: s.Cid, Name: s.Newest().Name, InPlace: s.InPlace, Audience: retain.TicketHolders}
-	for _, t := range s.Tickets {
+	working := s.without(isPaused)
+	for _, t := range working.Tickets {
 		r.Advertise = append(r.Advertise, t.Secret.Key())
 	}
-	if s.Public() {
+	if working.Public() {
 		r.Advertise = append(r.Advertise, r.Cid)
 	}
-	if s.Public() || s.Legacy() {
-		r.Audience, r.MayTurnPrivate = retain.Everyone, slices.ContainsFunc(s.Tickets, Ticket.NeedsProof)
+	if working.Public() || working.Legacy() {
+		r.Audience, r.MayTurnPrivate = retain.Everyone, slices.ContainsFunc(s.Tickets, Ticket.keepsPrivate)
 	}
 	return r
 }
@@ -131,7 +137,7 @@ type record struct {
 
 // recordOf writes a share with one ticket that needs no proof as repo format 1 does.
 func recordOf(s Share) record {
-	if t := s.Newest(); len(s.Tickets) == 1 && !t.NeedsProof() && !t.Internet && !s.IsLive() {
+	if t := s.Newest(); len(s.Tickets) == 1 && !t.keepsPrivate() && !t.Internet && !s.IsLive() {
 		s.Tickets = nil
 		return record{Share: s, Secret: t.Secret, Name: t.Name, Until: t.Expires, Provide: t.Public}
 	}

@@ -96,7 +96,7 @@ func Read(ctx context.Context, state ds.Read) (records []Record, _ error) {
 func (s *Sender) Add(ctx context.Context, r Record) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	if _, ok := s.o.Holders.Own(r.Secret); !ok {
+	if s.hasEnded(r) {
 		return share.ErrNotShared
 	}
 	old, known := s.record(r.name())
@@ -129,12 +129,21 @@ func (s *Sender) remember(r Record) {
 	notify.Send(s.added)
 }
 
+// hasEnded reports whether a link will never work again. That of a paused ticket opens nothing, but is kept.
+func (s *Sender) hasEnded(r Record) bool {
+	if s.o.Holders.IsPaused(r.Secret) { // first, since a resume may come in between
+		return false
+	}
+	_, valid := s.o.Holders.Own(r.Secret)
+	return !valid
+}
+
 // sweep forgets the links whose tickets have ended.
 func (s *Sender) sweep(ctx context.Context) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	for _, r := range s.all() {
-		if _, valid := s.o.Holders.Own(r.Secret); !valid {
+		if s.hasEnded(r) {
 			_ = s.o.State.Delete(ctx, r.stateKey()) // a record opens nothing once its ticket has ended
 			s.mu.Lock()
 			delete(s.records, r.name())

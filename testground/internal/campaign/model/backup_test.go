@@ -155,7 +155,20 @@ func (m *member) restoreNew(dir, path string) *node.Node {
 		n.Close()
 	}
 	require(err, backupIsComplete, "restore the backup of the %s", m.name)
+	m.resumeShares(n)
 	return n
+}
+
+// resumeShares confirms the tickets that a restore has paused.
+func (m *member) resumeShares(n *node.Node) {
+	for s, err := range n.Shares(m.ctx()) {
+		if err == nil && s.Paused {
+			err = n.ResumeShare(m.ctx(), s.Cid)
+		}
+		if !errors.Is(err, node.ErrNotShared) { // it may have expired meanwhile
+			require(err, backupIsComplete, "resume the shares of the %s", m.name)
+		}
+	}
 }
 
 func (b *backup) pathAs(how form) string {
@@ -175,6 +188,7 @@ func restore(how form) func(*member, *file) {
 		note := func(text string) { b.split = b.split || strings.Contains(text, "split before a compaction") }
 		_, err := m.node.Restore(m.ctx(), []string{b.pathAs(how)}, node.RestoreOptions{Note: note})
 		require(err, backupIsComplete, "restore into the %s", m.name)
+		m.resumeShares(m.node)
 		maps.Copy(m.pins, b.pins)
 		maps.Copy(m.edits, b.edits)
 		maps.Copy(m.keys, b.keys)

@@ -1,0 +1,73 @@
+package share
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk"
+)
+
+// A backup cannot know which of its tickets were withdrawn after it was made. So a ticket that a restore adds is paused:
+// it keeps its share's blocks, and can expire or be withdrawn, but lets nobody read until the owner resumes it.
+
+// Paused reports whether any of the share's tickets is paused.
+func (s Share) Paused() bool { return slices.ContainsFunc(s.Tickets, isPaused) }
+
+func isPaused(t Ticket) bool { return t.Paused }
+
+// asRestored returns another repo's share as a restore adds it: only a ticket that works here already is not paused.
+func (s *Set) asRestored(ctx context.Context, x Share) Share {
+	here, _ := s.stored(ctx, x.Cid) // without a legible record, none works here
+	x.Tickets = slices.Clone(x.Tickets)
+	for i, t := range x.Tickets {
+		x.Tickets[i].Paused = !slices.ContainsFunc(here.Tickets, func(h Ticket) bool { return h.Secret == t.Secret && !h.Paused })
+	}
+	return x
+}
+
+// Resume ends the pause of all tickets of a share, and returns the share.
+func (s *Set) Resume(ctx context.Context, root cid.Cid) (Share, error) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	return s.resume(ctx, root, func(Ticket) bool { return true })
+}
+
+// ResumeTicket ends the pause of the ticket with an ID, and returns its share.
+func (s *Set) ResumeTicket(ctx context.Context, id string) (Share, error) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	root, err := s.rootOf(ctx, id)
+	if !root.Defined() {
+		return Share{}, cmp.Or(err, ctx.Err(), ErrNotShared)
+	}
+	return s.resume(ctx, root, func(t Ticket) bool { return t.Secret.ID() == id })
+}
+
+// resume is called with changing held. The error is ErrNotShared if no chosen ticket is valid.
+func (s *Set) resume(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) (Share, error) {
+	old, err := s.stored(ctx, root)
+	if err != nil {
+		return Share{}, err
+	}
+	x := s.withValidTickets(old)
+	if !slices.ContainsFunc(x.Tickets, chosen) {
+		return Share{}, ErrNotShared
+	}
+
+	changed := false
+	for i, t := range x.Tickets {
+		if t.Paused && chosen(t) {
+			x.Tickets[i].Paused, changed = false, true
+		}
+	}
+	if !changed {
+		return x, nil
+	}
+	if s.o.ReadOnly {
+		return Share{}, disk.ErrReadOnly
+	}
+	return x, s.write(ctx, old, x)
+}
