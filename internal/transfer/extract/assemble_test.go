@@ -63,7 +63,7 @@ func TestAssembleWritesOnceAndReuses(t *testing.T) {
 	for name, l := range transfertest.Layouts() {
 		t.Run(name, func(t *testing.T) {
 			sender, content, out := blockstore.NewMem(), sample(), filepath.Join(t.TempDir(), "out")
-			r, o := transfertest.NewReceiver(sender), Options{History: make(History)}
+			r, o := transfertest.NewReceiver(sender), Options{History: newHistory()}
 			done := must.Get(assembleInPlace(t, r, l.Add(t, sender, content), out, o))
 			wantContent(t, out, content)
 			before := must.Get(os.Stat(filepath.Join(out, "small/x")))
@@ -106,7 +106,7 @@ func TestAssembleResumes(t *testing.T) {
 			must.Do(os.WriteFile(filepath.Join(out, "big"), []byte("old"), 0o600))
 			r := transfertest.NewReceiver(sender)
 			r.Limit = 200 * transfertest.Chunk
-			if _, err := assembleInPlace(t, r, root, out, Options{Staging: func(path string) { stage = path }}); !errors.Is(err, block.ErrNotFound) {
+			if _, err := assembleInPlace(t, r, root, out, Options{Existing: Replace, Staging: func(path string) { stage = path }}); !errors.Is(err, block.ErrNotFound) {
 				t.Fatal(err)
 			}
 			if top := must.Get(os.ReadDir(out)); len(top) != 2 || string(must.Get(os.ReadFile(filepath.Join(out, "big")))) != "old" {
@@ -116,7 +116,7 @@ func TestAssembleResumes(t *testing.T) {
 			must.Get(torn.WriteAt([]byte("torn"), 30*transfertest.Chunk))
 			must.Do(torn.Close())
 			r = transfertest.NewReceiver(sender)
-			must.Get(assembleInPlace(t, r, root, out, Options{}))
+			must.Get(assembleInPlace(t, r, root, out, Options{Existing: Replace}))
 			wantContent(t, out, content)
 			if r.Received > 70*transfertest.Chunk+nodesSize {
 				t.Errorf("%d bytes were received again", r.Received)
@@ -179,7 +179,7 @@ func TestAssembleStaysInside(t *testing.T) {
 	must.Do(os.WriteFile(filepath.Join(outside, "file"), mine["file"], 0o600))
 	must.Do(os.Symlink(filepath.Join(outside, "file"), filepath.Join(out, "file")))
 	root := transfertest.Layout{}.Add(t, sender, map[string][]byte{"file": []byte("theirs"), outfile.StagePrefix + "01234567/x": []byte("x")})
-	if done := must.Get(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, Options{})); done.Parts != 1 {
+	if done := must.Get(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, Options{Existing: Replace})); done.Parts != 1 {
 		t.Errorf("%+v", done)
 	}
 	wantContent(t, out, map[string][]byte{"file": []byte("theirs")})
@@ -203,12 +203,12 @@ func TestAssembleKeeps(t *testing.T) {
 	content := map[string][]byte{"a": transfertest.Noise(1, 3*transfertest.Chunk), "b": transfertest.Noise(2, 3*transfertest.Chunk)}
 	root := transfertest.Layout{}.Add(t, sender, content)
 	must.Do(os.WriteFile(filepath.Join(out, "a"), []byte("mine"), 0o600))
-	if done := must.Get(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, Options{Existing: KeepBoth})); !slices.Equal(done.Kept, []string{"a"}) || done.Files != 1 {
+	if done := must.Get(assembleInPlace(t, transfertest.NewReceiver(sender), root, out, keeping())); !slices.Equal(done.Kept, []string{"a"}) || done.Files != 1 {
 		t.Errorf("%+v", done)
 	}
 	must.Do(os.Remove(filepath.Join(out, "a")))
 	r := transfertest.NewReceiver(sender)
-	if done := must.Get(assembleInPlace(t, r, root, out, Options{Existing: KeepBoth})); len(done.Kept) > 0 || r.Received >= transfertest.Chunk {
+	if done := must.Get(assembleInPlace(t, r, root, out, keeping())); len(done.Kept) > 0 || r.Received >= transfertest.Chunk {
 		t.Errorf("%+v; %d bytes were received again", done, r.Received)
 	}
 	wantContent(t, out, content)

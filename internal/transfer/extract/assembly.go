@@ -177,7 +177,7 @@ func (a *assembly) prepareFetch(ctx context.Context) (err error) {
 // mayHaveRenamed reports whether a search for renamed files can help the node. It knows the indexed files already, except
 // for the private ones. An older daemon, which sends no shallow round, cannot use a renamed file.
 func (a *assembly) mayHaveRenamed() bool {
-	hasHistory := a.first.Shallow && len(a.o.History) > 0
+	hasHistory := a.first.Shallow && len(a.history.Origins) > 0
 	return hasHistory || a.base.Index.HasPrivate()
 }
 

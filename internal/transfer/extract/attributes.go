@@ -13,6 +13,27 @@ import (
 // fillMode is the mode of a new folder until it is complete: no more open to others than its entry says.
 func fillMode(e *assemble.Entry) fs.FileMode { return cmp.Or(e.Mode, fs.ModePerm) | 0o700 }
 
+// modeOver returns the mode of a file whose older copy has the mode old. A mode that the user has chosen stays, except
+// that a recorded one can make the file private, and decides whether it is executable.
+func (u *update) modeOver(s Step, old fs.FileMode) fs.FileMode {
+	const executable, others = 0o111, 0o077
+	last, known := u.history.deliveryAt(s.At)
+	asDelivered := known && (cmp.Or(last.Mode, 0o666)&^u.umask^old)&outdir.KeptModes == 0
+	switch {
+	case s.Mode == 0, known && s.Mode == last.Mode: // the sender asks for no change
+		return old
+	case asDelivered, u.o.Existing == shelve:
+		return s.Mode &^ u.umask
+	case s.Mode&others == 0:
+		old &^= others
+	}
+
+	if s.Mode&executable == 0 {
+		return old &^ executable
+	}
+	return old | old>>2&executable // for those who may read it
+}
+
 // mayReopen reports whether a folder is read-only as its entry asks, and so probably not by the user's choice.
 func mayReopen(info fs.FileInfo, e *assemble.Entry) bool {
 	return e.Type == unixfs.TypeDir && e.Mode != 0 && (e.Mode|info.Mode())&0o200 == 0 && outdir.IsOwn(info)

@@ -49,17 +49,40 @@ func (u *update) older(e *assemble.Entry) (at string, p outdir.Place, info fs.Fi
 	return at, p, info
 }
 
-// listReplaceable lists an entry's older copy in the journal, which allows its replacement. The user has agreed to that
-// only for a file that is unchanged since the download began.
+// listReplaceable lists an entry's older copy in the journal, if the policy allows its replacement.
 func (u *update) listReplaceable(e *assemble.Entry) {
-	j := &u.stage.journal
-	if u.o.Existing != Replace || j.Empty || j.Surveyed || e.Type == unixfs.TypeDir {
+	switch {
+	case u.stage.Empty || e.Type == unixfs.TypeDir:
+	case u.o.Existing == Update:
+		u.listDelivered(e)
+	case u.o.Existing == Replace && !u.stage.Surveyed:
+		u.listPredating(e)
+	}
+}
+
+// listDelivered lists an older copy that is as this sender has delivered it.
+func (u *update) listDelivered(e *assemble.Entry) {
+	at, p, info := u.older(e)
+	if _, known := u.history.deliveryAt(at); !known && !u.history.Pathless {
+		return
+	}
+	if info == nil || info.IsDir() || u.stage.lists(at, p, u.buf) {
 		return
 	}
 
+	// The times are read last, since the user may save the file while it is read.
+	sum := Checksum(p, info, u.buf)
+	if info, err := p.Attrs(); err == nil && u.history.delivered(at, VersionOf(at, info, sum)) {
+		u.stage.listSenders(VersionOf(at, info, sum))
+	}
+}
+
+// listPredating lists an older copy that is unchanged since the download began. The user has agreed to lose no other.
+func (u *update) listPredating(e *assemble.Entry) {
+	j := &u.stage.journal
 	at, p, info := u.older(e)
 	listed := slices.ContainsFunc(j.versions[at], func(v Version) bool { return !v.Folder })
-	if info != nil && !info.IsDir() && (!listed || u.stage.consents) {
+	if info != nil && !info.IsDir() && !listed {
 		sum := Checksum(p, info, u.buf)
 		// The times are checked last, since the user may save the file while it is read.
 		if info, err := p.Attrs(); err == nil && j.predates(info) {
@@ -84,6 +107,7 @@ func (u *update) plan(tree []assemble.Entry, notes *Result) ([]Step, error) {
 	if conflict, ok := errors.AsType[*ConflictError](err); ok {
 		conflict.Path = u.target.out
 	}
+	steps = u.dropEscaping(steps, notes)
 
 	// A part is copied to a folder on another device than the stage, and needs its space there again.
 	need, dirs := make(map[uint64]int64), make(map[uint64]string)
@@ -118,7 +142,7 @@ func (u *update) state(s Step) (state, error) {
 	case info.IsDir() != s.isDir():
 		return otherType, nil
 	case s.isDir() || u.isCurrent(s, p, info):
-		if s.isFile() && s.Mode != 0 && s.Mode&^u.umask&outdir.KeptModes != info.Mode()&outdir.KeptModes {
+		if s.isFile() && (u.modeOver(s, info.Mode().Perm())^info.Mode())&outdir.KeptModes != 0 {
 			return otherMode, nil
 		}
 		return current, nil

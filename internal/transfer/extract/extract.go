@@ -9,7 +9,8 @@
 // deletes. [Stream] passes a tree on to a pipe, and touches no folder.
 //
 // Invariants: no name or symbolic link, in the tree or on disk, causes a write outside the target. A file gets its
-// final name only when it is complete and synced. A file is overwritten only if the journal lists its version.
+// final name only when it is complete and synced. A file is overwritten only if the journal lists its version,
+// which by default means that this sender has delivered it (history.go). No link leads outside the target (links.go).
 // No byte of the user's own files is served to a peer, unless the user asks for that (origin.go).
 package extract
 
@@ -24,17 +25,24 @@ type Policy int
 
 // The policies.
 const (
-	Replace  Policy = iota // unless it was saved after the download began; then as KeepBoth
-	KeepBoth               // it stays, and the downloaded file is written beside it
-	Skip                   // it stays, and the entry is not downloaded
-	shelve                 // of a Revision: it is passed to Base.Shelve
+	// Update replaces it if this sender has delivered it and it is unchanged, or if the user has named that very file
+	// as the target. Any other moves aside.
+	Update Policy = iota
+	// Replace replaces it, unless it was saved after the download began. Then it stays, and the downloaded file is
+	// written beside it.
+	Replace
+	// Skip leaves it alone, and the entry is not downloaded.
+	Skip
+	// shelve is that of a Revision: the file is passed to Base.Shelve.
+	shelve
 )
 
 // Flags are the user's choices that get and follow share. The commands, the list of remembered folders and the options
 // of a mirror all embed this type, so a new field reaches the planner and the writer without being copied. A flag that
 // changes which blocks are fetched must also reach assemble.Options.
 type Flags struct {
-	// Symlinks makes the links that stay inside the target. By default all are skipped.
+	// Symlinks also makes a link that is the whole download, and those of a Revision. Other links are made without
+	// it. None leads outside the target.
 	Symlinks bool `json:"symlinks,omitzero"`
 	// SeedExisting lets the node serve the blocks that it takes from the user's own files.
 	SeedExisting bool `json:"seed_existing,omitzero"`
@@ -51,8 +59,9 @@ type Options struct {
 	Spare    string    // the folder for the stage if the target has no room or permission for it; may be ""
 	// Staging, unless nil, is called with the stage's absolute path before any file is written there.
 	Staging func(path string)
-	// History, unless nil, is that of the target and the sender. The download adds its files.
-	History History
+	// History, unless nil, returns that of the sender and a folder: the target, or the folder of a single file. The
+	// download adds its files.
+	History func(dir string) *History
 	// Fault, unless nil, is called between changes to the disk. Tests interrupt a download with it.
 	Fault func() error
 
@@ -80,6 +89,7 @@ type Result struct {
 	Beside      []Renamed `json:"beside,omitempty"`            // the downloaded versions of kept files
 	Moved       []Renamed `json:"moved,omitempty"`             // the user's files and folders that were in the way
 	Renamed     []Renamed `json:"renamed,omitempty"`           // the file system refuses their names
+	Outside     []string  `json:"outside_links,omitempty"`     // skipped links that would lead outside the target
 	Unlinked    []string  `json:"unsupported_links,omitempty"` // skipped links that the file system cannot hold
 	Unprotected []string  `json:"lost_attributes,omitempty"`   // replaced without their owner, group or attributes
 	Missing     []string  `json:"missing,omitempty"`           // no source has them; the error says why
@@ -99,6 +109,11 @@ type Change struct {
 	Path   string `json:"path"` // of a folder, with a final slash
 }
 
+func (r *Result) skipOutside(link string) {
+	r.Outside = append(r.Outside, link)
+	r.Skipped++
+}
+
 // count adds a step to the result. With list, a step that changes something also goes into Plan.
 func (r *Result) count(s Step, path string, list bool) {
 	var files *int
@@ -107,9 +122,6 @@ func (r *Result) count(s Step, path string, list bool) {
 		files = &r.New
 	case replace:
 		files = &r.Replaced
-		if s.unprotected {
-			r.Unprotected = append(r.Unprotected, path)
-		}
 	case unchanged, chmod:
 		files = &r.Unchanged
 	case keep:
@@ -124,6 +136,9 @@ func (r *Result) count(s Step, path string, list bool) {
 		*files++
 		r.Files++
 		r.Bytes += s.Size
+	}
+	if s.unprotected && (s.action == replace || s.action == displace) {
+		r.Unprotected = append(r.Unprotected, path)
 	}
 	if s.exposed {
 		r.Exposed++

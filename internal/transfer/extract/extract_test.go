@@ -63,7 +63,7 @@ func delivered(t *testing.T, dir string) []string {
 }
 
 func extract(a Archive, out string, symlinks bool) (Result, error) {
-	return FromTar(out, a, Options{Name: "base", Flags: Flags{Symlinks: symlinks}})
+	return FromTar(out, a, Options{Name: "base", Existing: Replace, Flags: Flags{Symlinks: symlinks}})
 }
 
 // Whatever a directory is called inside, nothing lands outside of the target,

@@ -32,7 +32,7 @@ const (
 type Record struct {
 	Ref     string    `json:"ref"`
 	Cid     string    `json:"cid"`
-	Sender  string    `json:"sender,omitempty"`   // the issuer of the ticket
+	Sender  string    `json:"sender,omitempty"`   // the issuer of the ticket, or /ipns/NAME; "" for a CID
 	Named   bool      `json:"named,omitempty"`    // the user has chosen the target
 	InPlace bool      `json:"in_place,omitempty"` // the repo gets no copy
 	Began   time.Time `json:"began"`              // when the first attempt's command began; zero is now
@@ -59,6 +59,7 @@ type Version struct {
 	ModTime int64  `json:"mtime"` // Unix nanoseconds
 	Changed int64  `json:"ctime"`
 	Sum     uint64 `json:"sum,omitempty"` // of the content, which tells an edit from a chmod; 0 is unknown
+	By      uint64 `json:"by,omitempty"`  // the hash of the sender who has delivered it; 0 for a file of the user's
 }
 
 // VersionOf returns the version of the file with those attributes.
@@ -164,6 +165,21 @@ func (j *journal) save() error {
 func (j *journal) list(v Version) {
 	j.versions[string(v.Path)] = append(j.versions[string(v.Path)], v)
 	j.write(line{Version: &v})
+}
+
+// listSenders lists a version that this download's sender has delivered, or is about to.
+func (j *journal) listSenders(v Version) {
+	v.By = xxhash.Sum64String(j.Sender)
+	j.list(v)
+}
+
+// forgetOthers withdraws the leave to replace files that an earlier attempt has had: from the user, or for the files of
+// another sender. The paths stay known.
+func (j *journal) forgetOthers() {
+	by := xxhash.Sum64String(j.Sender)
+	for at, versions := range j.versions {
+		j.versions[at] = slices.DeleteFunc(versions, func(v Version) bool { return !v.Folder && v.By != by })
+	}
 }
 
 // lists reports whether the file at p is a listed version of a path.

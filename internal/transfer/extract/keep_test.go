@@ -7,9 +7,13 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
+
+// keeping returns the options of a download that began before any file was saved.
+func keeping() Options { return Options{Existing: Replace, Began: time.Unix(1, 0)} }
 
 func TestKeep(t *testing.T) {
 	if runtime.GOOS == "windows" {
@@ -31,7 +35,7 @@ func TestKeep(t *testing.T) {
 	tree := archiveOf(t, dirEntry("."), entry{name: "equal", text: "text"}, entry{name: "longer", text: "text"},
 		entry{name: "other", text: "text"}, entry{name: "link for a file", text: "text"}, entry{name: "new", text: "text"},
 		entry{name: "equal link", link: "other"}, entry{name: "other link", link: "new"})
-	done, err := FromTar(out, tree, Options{Flags: Flags{Symlinks: true}, Existing: KeepBoth})
+	done, err := FromTar(out, tree, keeping())
 	if want := []string{"longer", "other", "link for a file", "other link"}; err != nil || done.Files != 2 || !slices.Equal(done.Kept, want) {
 		t.Errorf("%+v, %v", done, err)
 	}
@@ -54,7 +58,7 @@ func TestKeepFileSavedDuringDownload(t *testing.T) {
 	for _, entries := range [][]entry{{{name: "base", text: "text"}}, {dirEntry("."), {name: "base", text: "text"}}} {
 		out := t.TempDir()
 		name := filepath.Join(out, "base")
-		done, err := FromTar(out, archiveOf(t, entries...), Options{Name: "base", Progress: saving(name)})
+		done, err := FromTar(out, archiveOf(t, entries...), Options{Name: "base", Existing: Replace, Progress: saving(name)})
 		got, failed := os.ReadFile(name)
 		if err := errors.Join(err, failed); err != nil || string(got) != "mine" || len(done.Kept) != 1 || !slices.Equal(delivered(t, out), []string{"base", "base" + newTag}) {
 			t.Errorf("%q, %+v, %v, %v", got, done, transfertest.Files(t, out), err)

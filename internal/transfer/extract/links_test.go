@@ -2,13 +2,16 @@ package extract
 
 import (
 	"os"
+	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
@@ -19,10 +22,11 @@ func TestLinksStayInside(t *testing.T) {
 		"parent":       {dirEntry("."), {name: "a", link: "../escaped"}},
 		"absolute":     {dirEntry("."), {name: "a", link: "/etc/passwd"}},
 		"late climber": {dirEntry("."), {name: "a", link: "b/../../escaped"}},
+		"too long":     {dirEntry("."), {name: "a", link: strings.Repeat("x/", 3000)}},
 		"through one":  {dirEntry("."), {name: "a", link: "good/.."}},
 	} {
 		out := filepath.Join(t.TempDir(), "out")
-		done, err := extract(archiveOf(t, append(entries, entry{name: "file", text: "x"}, entry{name: "good", link: "file"})...), out, true)
+		done, err := extract(archiveOf(t, append(entries, entry{name: "file", text: "x"}, entry{name: "good", link: "file"})...), out, false)
 		if err != nil || done.Skipped != 1 {
 			t.Errorf("%s: %+v, %v", what, done, err)
 		}
@@ -73,5 +77,34 @@ func TestLinksInFinishedFolders(t *testing.T) {
 	}
 	if info, err := os.Stat(dir); err != nil || !info.ModTime().Equal(when) {
 		t.Errorf("the folder has lost its time (%v)", err)
+	}
+}
+
+func TestLinksThroughExistingLinks(t *testing.T) {
+	testbed.NeedLinks(t)
+	out := t.TempDir()
+	transfertest.Put(out, "d/file", "mine")
+	for name, target := range map[string]string{"up": "..", "abs": t.TempDir(), "in": "d", "late": "in/../..", "loop": "loop"} {
+		must.Do(os.Symlink(target, filepath.Join(out, name)))
+	}
+	done := must.Get(FromTar(out, archiveOf(t, dirEntry("."), entry{name: "a", link: "up/x"}, entry{name: "b", link: "abs"},
+		entry{name: "c", link: "late"}, entry{name: "e", link: "a/y"}, entry{name: "f", link: "loop"}, entry{name: "Here", link: "."},
+		entry{name: "g", link: "here/up"}, entry{name: "good", link: "Here/in/file"}), Options{}))
+	if want := []string{"a", "b", "c", "e", "f", "g"}; !slices.Equal(done.Outside, want) {
+		t.Errorf("skipped %q, want %q", done.Outside, want)
+	}
+	if text, err := os.ReadFile(filepath.Join(out, "good")); string(text) != "mine" {
+		t.Errorf("the link that stays inside: %q, %v", text, err)
+	}
+}
+
+func TestLinksAreUpdated(t *testing.T) {
+	testbed.NeedLinks(t)
+	out, o := t.TempDir(), Options{History: newHistory()}
+	for _, target := range []string{"v1", "lib/../v2"} {
+		done := must.Get(FromTar(out, archiveOf(t, dirEntry("."), entry{name: "current", link: target}, dirEntry("lib")), o))
+		if got := must.Get(os.Readlink(filepath.Join(out, "current"))); got != path.Clean(target) || len(done.Moved) > 0 {
+			t.Errorf("the link to %s leads to %s: %+v", target, got, done)
+		}
 	}
 }

@@ -14,19 +14,19 @@ func TestALookalikeIsTheOlderCopy(t *testing.T) {
 		disk, tree, want string
 		existing         Policy
 	}{
-		"a changed file":      {disk: "D=old", tree: "C=new", want: "D=new"},
-		"an unchanged file":   {disk: "C=same", tree: "D=same", want: "C=same"},
-		"a folder":            {disk: "D/a=old D/C=same D/mine=1", tree: "C/a=new C/D=same C/b=2", want: "D/a=new D/C=same D/b=2 D/mine=1"},
-		"direction marks":     {disk: "Ma=old b=old", tree: "a=new Mb=new", want: "Ma=new b=new"},
-		"a kept file":         {disk: "D=old", tree: "C=new", want: "D=old D.p2pnode-new=new", existing: KeepBoth},
+		"a changed file":      {disk: "D=old", tree: "C=new", want: "D=new", existing: Replace},
+		"an unchanged file":   {disk: "C=same", tree: "D=same", want: "C=same", existing: Replace},
+		"a folder":            {disk: "D/a=old D/C=same D/mine=1", tree: "C/a=new C/D=same C/b=2", want: "D/a=new D/C=same D/b=2 D/mine=1", existing: Replace},
+		"direction marks":     {disk: "Ma=old b=old", tree: "a=new Mb=new", want: "Ma=new b=new", existing: Replace},
+		"the user's file":     {disk: "D=old", tree: "C=new", want: "D=new D.p2pnode-old=old", existing: Update},
 		"a skipped file":      {disk: "D=old", tree: "C=new", want: "D=old", existing: Skip},
-		"both on the disk":    {disk: "C=old D=mine", tree: "C=new", want: "C=new D=mine"},
-		"twins":               {disk: "D=old", tree: "C=one D=two", want: "C=one D=two"},
-		"equal twins":         {disk: "D=same", tree: "C=same D=same", want: "C=same D=same"},
-		"equal twin folders":  {disk: "D/a=same", tree: "C/a=same D/a=same", want: "C/a=same D/a=same"},
+		"both on the disk":    {disk: "C=old D=mine", tree: "C=new", want: "C=new D=mine", existing: Replace},
+		"twins":               {disk: "D=old", tree: "C=one D=two", want: "C=one D=two", existing: Replace},
+		"equal twins":         {disk: "D=same", tree: "C=same D=same", want: "C=same D=same", existing: Replace},
+		"equal twin folders":  {disk: "D/a=same", tree: "C/a=same D/a=same", want: "C/a=same D/a=same", existing: Replace},
 		"skipped twins":       {disk: "D=old", tree: "C=one D=two", want: "D=old", existing: Skip},
-		"dots between marks":  {disk: "a/b=old", tree: "a/M../c=new a/M=new", want: "a/b=old a/M../c=new a/M=new"},
-		"another letter case": {disk: "xD=old", tree: "XC=new", want: "xD=old XC=new"},
+		"dots between marks":  {disk: "a/b=old", tree: "a/M../c=new a/M=new", want: "a/b=old a/M../c=new a/M=new", existing: Replace},
+		"another letter case": {disk: "xD=old", tree: "XC=new", want: "xD=old XC=new", existing: Replace},
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachWay(t, func(t *testing.T, d download, out string) {
@@ -35,10 +35,7 @@ func TestALookalikeIsTheOlderCopy(t *testing.T) {
 				}
 				o := Options{Existing: c.existing}
 				o.Began = transfertest.Begin(out)
-				done := must.Get(d.run(t, transfertest.TreeOf(transfertest.Spell(c.tree)), out, o))
-				if len(done.Kept) > 0 {
-					must.Do(RemoveStage(StagesIn(out)[0].Stage))
-				}
+				must.Get(d.run(t, transfertest.TreeOf(transfertest.Spell(c.tree)), out, o))
 				wantContent(t, out, transfertest.TreeOf(transfertest.Spell(c.want)))
 			})
 		})
@@ -52,7 +49,7 @@ func TestASingleFileTakesTheNameOfItsLookalike(t *testing.T) {
 		t.Errorf("the name is %+q", got)
 	}
 
-	o := Options{Name: transfertest.Spell("C")}
+	o := Options{Existing: Replace, Name: transfertest.Spell("C")}
 	o.Began = transfertest.Begin(out)
 	done := must.Get(FromTar(out, archiveOf(t, entry{name: ".", text: "new"}), o))
 	if wantContent(t, out, transfertest.TreeOf(transfertest.Spell("D=new"))); done.Out != filepath.Join(out, transfertest.Spell("D")) {

@@ -38,6 +38,7 @@ func TestModel(t *testing.T) {
 			dir := must.Get(os.MkdirTemp(*smallDisk, "model"))
 			defer os.RemoveAll(dir)
 			h := &history{History: transfertest.NewHistory(t, rand.NewPCG(uint64(seed), 0), filepath.Join(dir, "out"), *smallDisk != "")}
+			h.policy = []Policy{Update, Replace}[seed%2]
 			h.play()
 		})
 	}
@@ -46,6 +47,7 @@ func TestModel(t *testing.T) {
 // history plays downloads in the model.
 type history struct {
 	*transfertest.History
+	policy Policy
 	began  time.Time
 	layout transfertest.Layout
 	old    map[string][]byte // the folder at first
@@ -94,7 +96,9 @@ func (h *history) publish() {
 	h.Tree = h.Next(h.Tree)
 	h.Log("version", slices.Sorted(maps.Keys(h.Tree)))
 	for at := range h.Tree {
-		delete(h.Precious, string(h.old[at]))
+		if h.policy == Replace {
+			delete(h.Precious, string(h.old[at]))
+		}
 	}
 }
 
@@ -120,7 +124,7 @@ func (h *history) attempt() (done Result, err error) {
 	if h.Odds > 0 && h.IntN(5) == 0 {
 		d.limit, h.Hindered = 1+h.IntN(6*transfertest.Chunk), true
 	}
-	o := Options{Fault: h.Moment}
+	o := Options{Existing: h.policy, Fault: h.Moment}
 	if !slices.ContainsFunc(StagesIn(h.Out), func(d Unfinished) bool { return d.Ref != "" }) {
 		o.Began = h.began // later attempts must take it from the journal
 	}

@@ -63,7 +63,7 @@ func TestRefusedNamesArriveRenamed(t *testing.T) {
 		}
 	}
 	before := transfertest.Files(t, filepath.Dir(out))
-	again := toStick(t, out, Options{Flags: Flags{Symlinks: true}, Existing: KeepBoth}, entries...)
+	again := toStick(t, out, keeping(), entries...)
 	done.New, done.Unchanged = 0, done.New
 	if after := transfertest.Files(t, filepath.Dir(out)); !reflect.DeepEqual(again, done) || !slices.Equal(before, after) {
 		t.Errorf("a repeated get: %+v, and wrote %q", again, after)

@@ -54,7 +54,7 @@ func (s suggester) Put(ctx context.Context, blocks ...block.Block) error {
 // suggest rebuilds the older copies of the root's folders as the sender has probably built them. A wrong guess
 // or a failure only means that nodes are fetched.
 func (a *assembly) suggest(ctx context.Context) {
-	if len(a.o.History) == 0 {
+	if len(a.history.Origins) == 0 {
 		return
 	}
 

@@ -1,7 +1,6 @@
 package extract
 
 import (
-	"encoding/binary"
 	"io/fs"
 	"slices"
 
@@ -23,21 +22,6 @@ const (
 	received               // all its bytes are from the network, or the user has agreed to seed them
 )
 
-// A History lists the files that earlier downloads have delivered to a target, by fingerprint. It holds no names.
-type History map[uint64]Origin
-
-// historySpare is how many files a History may list beyond four times those of the newest tree. Then it is cleared.
-const historySpare = 10_000
-
-// fingerprint identifies a small file by its checksum, and a large one by its size and times. 0 is unknown.
-func (v Version) fingerprint() uint64 {
-	if v.Size <= RereadSizeMax {
-		return v.Sum
-	}
-	text, _ := binary.Append(nil, binary.BigEndian, []int64{v.Size, v.ModTime, v.Changed}) // these types cannot fail
-	return xxhash.Sum64(text)
-}
-
 // A provenance tells the origins of the files at the target.
 type provenance interface {
 	// inspect returns the version and the origin of a file or link.
@@ -48,21 +32,21 @@ type provenance interface {
 
 // byHistory is the provenance of a plain download, which knows files by their fingerprints.
 type byHistory struct {
-	history History
+	history *History
 	buf     []byte
 }
 
 // inspect reads no large file.
 func (h byHistory) inspect(at string, p outdir.Place, info fs.FileInfo) (Version, Origin) {
 	v := VersionOf(at, info, 0)
-	if len(h.history) > 0 && v.Size <= RereadSizeMax {
+	if len(h.history.Origins) > 0 && v.Size <= RereadSizeMax {
 		v.Sum = Checksum(p, info, h.buf)
 	}
-	return v, h.history[v.fingerprint()]
+	return v, h.history.Origins[v.fingerprint()]
 }
 
 func (h byHistory) needsSum(_ assemble.Entry, info fs.FileInfo) bool {
-	return h.history != nil && info.Size() <= RereadSizeMax
+	return info.Size() <= RereadSizeMax
 }
 
 // byPath is the provenance of a Revision, which knows files by their paths, from the index or from the journal.
@@ -109,21 +93,6 @@ func originOf(private bool) Origin {
 
 // withholds reports whether the bytes of a file must reach no peer.
 func (u *update) withholds(o Origin) bool { return o != received && !u.o.SeedExisting }
-
-// remember adds the delivered files to the history.
-func (u *update) remember(steps []Step) {
-	if len(u.o.History) > 4*len(steps)+historySpare {
-		clear(u.o.History)
-	}
-	for _, s := range steps {
-		if s.isDir() || !s.Delivers() {
-			continue
-		}
-		if key := u.written(s).fingerprint(); key != 0 {
-			u.o.History[key] = max(u.o.History[key], originOf(s.Private))
-		}
-	}
-}
 
 // written returns the version that a step has left. Its sum is never read from the target, which the user may have
 // changed.

@@ -38,7 +38,7 @@ func TestOwnFilesAreReusedAndNotServed(t *testing.T) {
 			for _, inPlace := range []bool{true, false} {
 				t.Run(fmt.Sprint(name, size, inPlace), func(t *testing.T) {
 					b, out := transfertest.NewBait(t, l, blockstore.NewMem(), size), t.TempDir()
-					o := Options{Record: Record{Ref: "bait", InPlace: inPlace}, History: make(History)}
+					o := Options{Record: Record{Ref: "bait", InPlace: inPlace}, History: newHistory()}
 					transfertest.Put(out, "private/tax", string(b.Secret))
 					if err := getBait(t, b, b.Share("readme=1", "x"), out, o); !errors.Is(err, block.ErrNotFound) || b.IsAt(out, "x") {
 						t.Errorf("an unrelated file was taken: %v", err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"path"
 	"strings"
+	"sync"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
@@ -17,10 +18,10 @@ type Action string
 const (
 	create    Action = "create"
 	replace   Action = "replace"
-	displace  Action = "displace" // a file becomes a folder, or the reverse: the old one moves aside
+	displace  Action = "displace" // the old one moves aside: it is the user's, or of the other type
 	unchanged Action = "unchanged"
 	chmod     Action = "chmod"   // only the mode differs
-	keep      Action = "keep"    // see KeepBoth
+	keep      Action = "keep"    // see Replace
 	skip      Action = "skip"    // see Skip
 	missing   Action = "missing" // no source has it
 )
@@ -40,7 +41,7 @@ func (s Step) isFile() bool { return s.Type == unixfs.TypeFile }
 // Delivers reports whether the target has the entry after the step.
 func (s Step) Delivers() bool { return s.action != keep && s.action != skip && s.action != missing }
 
-// Displaces reports whether a file becomes a folder, or the reverse.
+// Displaces reports whether the older copy moves aside. In a Revision, a file then becomes a folder, or the reverse.
 func (s Step) Displaces() bool { return s.action == displace }
 
 // writes reports whether the step adds a name to its folder.
@@ -74,7 +75,7 @@ type view interface {
 // actionFor decides the action of an entry, for every kind of download. lost means that its bytes are not available.
 func actionFor(s state, p Policy, lost bool) Action {
 	switch {
-	case s == otherMode && (p == Replace || p == shelve):
+	case s == otherMode && p != Skip:
 		return chmod
 	case s == current || s == otherMode:
 		return unchanged
@@ -86,7 +87,7 @@ func actionFor(s state, p Policy, lost bool) Action {
 		return create
 	case s == outdated, s == edited && p == shelve:
 		return replace
-	case s == otherType && (p == Replace || p == shelve):
+	case s == otherType, p == Update:
 		return displace
 	}
 	return keep
@@ -105,6 +106,7 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 	}
 	steps, conflicts := make([]Step, 0, len(tree)), new(ConflictError)
 	twins := twinsOf(tree)
+	folders := sync.OnceValue(func() map[string]bool { return foldersOf(tree) })
 
 	for i := range tree {
 		s, treePath := Step{Entry: &tree[i], At: lone}, cmp.Or(lone, string(tree[i].Path))
@@ -126,11 +128,17 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		}
 
 		// Omit the links that are unwanted, lead outside the target, or cannot exist on the volume.
+		if s.Type == unixfs.TypeSymlink && !staysInside(treePath, string(s.Target)) {
+			s.Entry = straightened(s.Entry, folders())
+		}
 		switch {
 		case s.At == "" || s.Type != unixfs.TypeSymlink:
-		case !o.Symlinks || !staysInside(treePath, string(s.Target)):
+		case o.Existing == shelve && !o.Symlinks:
 			s.At = ""
 			notes.Skipped++
+		case !staysInside(treePath, string(s.Target)):
+			notes.skipOutside(s.At)
+			s.At = ""
 		case d.volume(s.At).NoLinks():
 			notes.Unlinked = append(notes.Unlinked, s.At)
 			s.At = ""

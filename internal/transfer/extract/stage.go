@@ -29,7 +29,6 @@ type stage struct {
 	outdir.Cursor
 	journal
 	resumed        bool // an earlier attempt has made it
-	consents       bool // unlike the earlier attempt, the user has named the target, and so agrees to replace kept files
 	resumesPrivate bool // the parts of an earlier attempt may hold bytes of the user's own files
 
 	claim *os.File // of the journal; only on Windows
@@ -97,10 +96,12 @@ func (u *update) openStage() (err error) {
 	merged.Began = slices.MinFunc([]time.Time{s.Began, u.o.Began}, time.Time.Compare)
 	merged.InPlace = u.o.InPlace || s.InPlace
 	s.Surveyed = s.Surveyed && s.Ref == u.o.Ref
-	s.consents = s.resumed && u.o.Named && !s.Named
 	s.Record = merged
 	s.Lone = []byte(t.lone)
 	s.resumesPrivate = s.Private && !u.o.SeedExisting
+	if u.o.Existing == Update {
+		s.forgetOthers()
+	}
 	if u.o.DryRun {
 		return nil
 	}

@@ -34,7 +34,7 @@ func Assemble(ctx context.Context, out string, node assemble.Node, first assembl
 	}
 
 	return run(t, first.Root, o, Base{}, func(u *update) error {
-		a := &assembly{update: u, node: node, first: first, origins: byHistory{o.History, u.buf}}
+		a := &assembly{update: u, node: node, first: first, origins: byHistory{u.history, u.buf}}
 		switch {
 		case o.DryRun:
 			return a.dryRun(ctx)

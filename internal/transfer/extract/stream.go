@@ -62,8 +62,8 @@ func pour(w io.Writer, tree Archive, root assemble.Entry, o Options) (done Resul
 			omitted = slices.Concat(e.Path, []byte("/"))
 			done.Parts++
 			continue
-		case e.Type == unixfs.TypeSymlink && (!o.Symlinks || !staysInside(string(e.Path), string(e.Target))):
-			done.Skipped++
+		case e.Type == unixfs.TypeSymlink && !staysInside(string(e.Path), string(e.Target)):
+			done.skipOutside(string(e.Path))
 		default:
 			// Only a folder has further entries, so from here on all content goes into the tar.
 			w = archive

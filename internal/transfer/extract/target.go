@@ -25,6 +25,7 @@ type target struct {
 	renamed []Renamed
 	volumes map[uint64]*naming.Volume // by device
 
+	named    bool // the user has named the single file itself
 	device   bool // out is a device or a pipe
 	absent   bool // dir does not exist in a dry run, and the cursor is at its nearest parent
 	made     bool // by this attempt
@@ -56,7 +57,7 @@ func locate(out string, root assemble.Entry, o Options) (*target, error) {
 		t.lone = naming.SpelledIn(out, t.lone)
 		t.out = filepath.Join(out, t.lone)
 	case root.Type == unixfs.TypeSymlink: // the link replaces out, which is therefore not followed
-		t.dir, t.lone = filepath.Dir(t.out), filepath.Base(t.out)
+		t.dir, t.lone, t.named = filepath.Dir(t.out), filepath.Base(t.out), o.Named
 	case err == nil && !info.Mode().IsRegular():
 		t.device = true
 	default: // out names the file, or a link to it
@@ -64,7 +65,7 @@ func locate(out string, root assemble.Entry, o Options) (*target, error) {
 		if err != nil {
 			return nil, err
 		}
-		t.dir, t.lone = filepath.Dir(real), filepath.Base(real)
+		t.dir, t.lone, t.named = filepath.Dir(real), filepath.Base(real), o.Named
 	}
 
 	// A name that the user has chosen gets no substitute.

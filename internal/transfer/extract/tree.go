@@ -3,8 +3,6 @@ package extract
 import (
 	"fmt"
 	"path"
-	"runtime"
-	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/naming"
@@ -60,30 +58,4 @@ func (c *checker) admit(e *assemble.Entry) error {
 		c.open = append(c.open, checkedFolder{at + "/", make(map[string]bool)})
 	}
 	return nil
-}
-
-// staysInside reports whether a link at name to target leads to a place below the root, whatever other links the tree
-// has. A ".." is allowed only at the beginning, where it goes up from real folders. After the name of another link, it
-// would go up from wherever that link leads.
-func staysInside(name, target string) bool {
-	windowsSyntax := runtime.GOOS == "windows" && strings.ContainsAny(target, `\:`)
-	if target == "" || path.IsAbs(target) || strings.Contains(target, "\x00") || windowsSyntax {
-		return false
-	}
-
-	depth := strings.Count(name, "/") // folders above the link
-	down := false
-	for part := range strings.SplitSeq(target, "/") {
-		switch part {
-		case "", ".":
-		case "..":
-			depth--
-			if down || depth < 0 {
-				return false
-			}
-		default:
-			down = true
-		}
-	}
-	return true
 }

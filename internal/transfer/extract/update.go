@@ -15,16 +15,17 @@ import (
 
 // update is one attempt at a download.
 type update struct {
-	o      Options
-	base   Base // empty, except in a Revision
-	root   assemble.Entry
-	target *target
-	stage  *stage
-	umask  fs.FileMode
-	buf    []byte
-	sparse outfile.Sparse
-	group  *outfile.Group
-	done   Result
+	o       Options
+	base    Base // empty, except in a Revision
+	root    assemble.Entry
+	target  *target
+	history *History // never nil
+	stage   *stage
+	umask   fs.FileMode
+	buf     []byte
+	sparse  outfile.Sparse
+	group   *outfile.Group
+	done    Result
 
 	spellings map[string]naming.Spellings // by the folder's path on disk
 
@@ -43,13 +44,21 @@ func run(t *target, root assemble.Entry, o Options, base Base, f func(*update) e
 	if o.Fault == nil {
 		o.Fault = func() error { return nil }
 	}
+	if o.Existing == Update && t.named {
+		o.Existing = Replace
+	}
 	base.Index = cmp.Or(base.Index, new(Index))
+	history := new(History)
+	if o.History != nil {
+		history = o.History(t.dir)
+	}
 
 	u := &update{
 		o:         o,
 		base:      base,
 		root:      root,
 		target:    t,
+		history:   history,
 		stage:     new(stage),
 		umask:     outfile.Umask(),
 		buf:       make([]byte, 2*compareSize),
@@ -128,7 +137,7 @@ func (u *update) deliver(tree []assemble.Entry) ([]Step, error) {
 	}
 
 	u.report(steps)
-	if u.o.History != nil && u.target.lone == "" {
+	if u.o.History != nil {
 		u.remember(steps)
 	}
 	return steps, nil

@@ -20,12 +20,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
 
-func eachWay(t *testing.T, f func(t *testing.T, d download, out string)) {
-	for _, way := range ways() {
-		t.Run(way, func(t *testing.T) { f(t, download{way: way}, t.TempDir()) })
-	}
-}
-
 func texts(text string, paths ...string) map[string][]byte {
 	tree := make(map[string][]byte)
 	for _, at := range paths {
@@ -102,7 +96,7 @@ func TestDryRunAndSkip(t *testing.T) {
 			transfertest.Put(out, at, string(data))
 		}
 		tree["c"] = old["c"]
-		done := must.Get(d.run(t, tree, out, Options{DryRun: true}))
+		done := must.Get(d.run(t, tree, out, Options{DryRun: true, Existing: Replace}))
 		if got := fmt.Sprint(done.Plan); got != "[{replace a} {displace b/} {create b/x} {create d}]" || done.Unchanged != 1 {
 			t.Errorf("%+v", done)
 		}
@@ -124,13 +118,13 @@ func TestDryRunAndSkip(t *testing.T) {
 func TestResumeAfterChmod(t *testing.T) {
 	eachWay(t, func(t *testing.T, d download, out string) {
 		a, b, tree := transfertest.Put(out, "a", "old"), transfertest.Put(out, "b", "old"), texts("new", "a", "b")
-		o := Options{Record: Record{Began: transfertest.Begin(out)}, Fault: func() error { return transfertest.ErrKilled }}
+		o := Options{Existing: Replace, Record: Record{Began: transfertest.Begin(out)}, Fault: func() error { return transfertest.ErrKilled }}
 		if _, err := d.run(t, tree, out, o); !errors.Is(err, transfertest.ErrKilled) {
 			t.Fatal(err)
 		}
 		then := must.Get(os.Stat(b)).ModTime()
 		must.Do(errors.Join(os.Chmod(a, 0o600), os.WriteFile(b, []byte("own"), 0), os.Chtimes(b, then, then)))
-		if done := must.Get(d.run(t, tree, out, Options{})); done.Replaced != 1 || !slices.Equal(done.Kept, []string{"b"}) || must.Get(os.Stat(a)).Mode() != 0o600 {
+		if done := must.Get(d.run(t, tree, out, Options{Existing: Replace})); done.Replaced != 1 || !slices.Equal(done.Kept, []string{"b"}) || must.Get(os.Stat(a)).Mode() != 0o600 {
 			t.Errorf("%+v", done)
 		}
 	})
@@ -165,7 +159,7 @@ func TestMountBelowTheTarget(t *testing.T) {
 		defer unix.Unmount(mount, unix.MNT_DETACH)
 		transfertest.Put(out, "m/a", "old")
 		tree := texts("new", "a", "m/a", "m/d/b")
-		must.Get(d.run(t, tree, out, Options{}))
+		must.Get(d.run(t, tree, out, Options{Existing: Replace}))
 		if _, err := d.run(t, map[string][]byte{"a": nil, "m/big": transfertest.Noise(1, 100<<10)}, out, Options{}); !errors.As(err, new(*SpaceError)) {
 			t.Error(err)
 		}
@@ -196,7 +190,33 @@ func TestLateOlderCopyProtectsItsSuccessor(t *testing.T) {
 		return nil
 	}}
 	must.Get(FromTar(out, tree, Options{}))
-	if mode := must.Get(os.Stat(filepath.Join(out, "a"+newTag))).Mode(); mode != 0o600 {
+	if mode := must.Get(os.Stat(filepath.Join(out, "a"))).Mode(); mode != 0o600 {
 		t.Errorf("the downloaded version has mode %v", mode)
+	}
+}
+
+func TestRecordedModesOverOlderCopies(t *testing.T) {
+	defer syscall.Umask(syscall.Umask(0o022))
+	for _, c := range []struct{ first, users, second, want fs.FileMode }{
+		{first: 0, second: 0o755, want: 0o755},
+		{first: 0o600, second: 0o644, want: 0o644},
+		{first: 0o755, second: 0o644, want: 0o644},
+		{first: 0o755, users: 0o700, second: 0o755, want: 0o700},
+		{first: 0o600, users: 0o640, second: 0o600, want: 0o640},
+		{first: 0, users: 0o660, second: 0o755, want: 0o770},
+		{first: 0, users: 0o664, second: 0o600, want: 0o600},
+		{first: 0o755, users: 0o750, second: 0, want: 0o750},
+	} {
+		for _, text := range []string{"1", "2"} {
+			out, o := t.TempDir(), Options{History: newHistory()}
+			must.Get(FromTar(out, archiveOf(t, dirEntry("."), entry{name: "a", text: "1", mode: int64(c.first)}), o))
+			if c.users != 0 {
+				must.Do(os.Chmod(out+"/a", c.users))
+			}
+			must.Get(FromTar(out, archiveOf(t, dirEntry("."), entry{name: "a", text: text, mode: int64(c.second)}), o))
+			if got := must.Get(os.Stat(out + "/a")).Mode(); got != c.want {
+				t.Errorf("%+v, version %s: %v", c, text, got)
+			}
+		}
 	}
 }

@@ -117,7 +117,7 @@ func (w *writer) prepare(s *Step) error {
 			w.stage.list(Version{Path: []byte(s.At), Folder: true})
 		}
 		return nil
-	case s.action == chmod && w.o.Existing != shelve:
+	case s.action == chmod && w.o.Existing == Replace:
 		// List the file if it is untouched since it was compared, or a later download would take the chmod for an edit.
 		if p, info, err := w.target.Find(s.At); err == nil {
 			if v := VersionOf(s.At, info, 0); v.Changed == w.same[string(s.Path)].Changed || s.Size+v.Size == 0 {
@@ -186,7 +186,7 @@ func (w *writer) listPart(s *Step, part outdir.Place) error {
 	if sum == 0 && (w.sumsAll || s.Size <= RereadSizeMax) {
 		sum = Checksum(part, info, w.buf)
 	}
-	w.stage.list(VersionOf(s.At, info, sum))
+	w.stage.listSenders(VersionOf(s.At, info, sum))
 
 	const others = 0o077
 	s.exposed = s.isFile() && s.Mode != 0 && s.Mode&others == 0 && info.Mode()&others != 0 && s.action != chmod
@@ -221,7 +221,7 @@ func (w *writer) protect(s *Step, f *os.File) error {
 	if s.action != create {
 		if to, old, err := w.target.Find(s.At); err == nil && old.Mode().IsRegular() {
 			p = outfile.ProtectionOf(to.Path(), old)
-			p.Mode = cmp.Or(s.Mode&^w.umask, p.Mode)
+			p.Mode = w.modeOver(*s, p.Mode)
 		}
 	}
 	whole, err := p.Apply(f)
@@ -270,7 +270,10 @@ func (w *writer) commit(s *Step) error {
 	case err != nil:
 		return err
 	case s.action == chmod:
-		err = to.Chmod(to.Name, s.Mode&^w.umask)
+		info, err := to.Attrs()
+		if err == nil {
+			err = to.Chmod(to.Name, w.modeOver(*s, info.Mode().Perm()))
+		}
 		if outfile.Unsupported(err) || errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
@@ -288,7 +291,7 @@ func (w *writer) commit(s *Step) error {
 			}
 		}
 		return to.Mkdir(to.Name, fillMode(s.Entry))
-	case s.action == displace && !outdir.RemoveFolder(to): // an empty folder is removed, and any other moves aside
+	case s.action == displace && !outdir.RemoveFolder(to): // an empty folder is removed, and all else moves aside
 		if err := w.moveBeside(to, to, oldTag, &w.done.Moved); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -276,7 +276,8 @@ func TestOnlyDifferencesTravel(t *testing.T) {
 		f.sync(old)
 		f.Received = 0
 		f.sync(tree)
-		history := make(extract.History)
+		delivered := new(extract.History)
+		history := func(string) *extract.History { return delivered }
 		first, round, err := transfertest.NewReceiver(f.Sender).Open(t, f.layout.Add(t, f.Sender, old))
 		must.Get(extract.Assemble(t.Context(), out, first, must.Get(round, err), extract.Options{Record: extract.Record{InPlace: true}, History: history}))
 		r := transfertest.NewReceiver(f.Sender)

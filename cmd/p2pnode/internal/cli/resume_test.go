@@ -76,15 +76,15 @@ func (r halfRepo) holds(dir, a, b string) {
 	}
 }
 
-// A resumed get replaces what its first run would have replaced, and no file that changed since.
+// A resumed get --replace replaces what its first run would have replaced, and no file that changed since.
 func TestResumedGetKeepsNewerFiles(t *testing.T) {
 	r := newHalfRepo(t)
 	r.write("out/a", "old version")
-	r.exits(5, "get", r.root, "-o", "out")
+	r.exits(5, "get", "--replace", r.root, "-o", "out")
 	r.complete()
 	r.write("out/b", "mine")
 	for range 2 {
-		if stderr := r.exits(3, "get", r.root, "-o", "out"); !strings.Contains(stderr, "left out b:") {
+		if stderr := r.exits(3, "get", "--replace", r.root, "-o", "out"); !strings.Contains(stderr, "left out b:") {
 			t.Errorf("b is not named: %s", stderr)
 		}
 		r.holds("out", "theirs", "mine")
@@ -92,9 +92,9 @@ func TestResumedGetKeepsNewerFiles(t *testing.T) {
 	if err := os.Remove("out/b"); err != nil {
 		t.Fatal(err)
 	}
-	r.exits(0, "get", r.root, "-o", "out")
+	r.exits(0, "get", "--replace", r.root, "-o", "out")
 	r.write("out/b", "mine") // the get is complete, so the next is a first run
-	r.exits(0, "get", r.root, "-o", "out")
+	r.exits(0, "get", "--replace", r.root, "-o", "out")
 	r.holds("out", "theirs", "theirs")
 }
 
@@ -104,10 +104,17 @@ func TestGetResumedInAnotherFolder(t *testing.T) {
 	r.exits(5, "get", r.root)
 	r.complete()
 	t.Chdir("other")
-	r.exits(3, "get", r.root)
-	r.holds(r.root, "mine", "theirs")
-	r.exits(0, "get", r.root, "-o", r.root)
+	r.exits(0, "get", r.root)
 	r.holds(r.root, "theirs", "theirs")
+	r.movedAside(r.root, "mine")
+}
+
+// movedAside checks the text that the file "a" had before a get.
+func (r halfRepo) movedAside(dir, want string) {
+	r.t.Helper()
+	if got, err := os.ReadFile(filepath.Join(dir, "a.p2pnode-old")); string(got) != want {
+		r.t.Errorf("%s/a.p2pnode-old is %q, want %q; %v", dir, got, want, err)
+	}
 }
 
 // The name in a ticket leads only into the folder that the first run made.
@@ -140,8 +147,9 @@ func TestResumedTicketStaysInItsFolder(t *testing.T) {
 	r.holds("photos", "mine", "")
 	t.Chdir("..")
 	r.write("photos/a", "edited")
-	get(3)
-	r.holds("photos", "edited", "theirs")
+	get(0)
+	r.holds("photos", "theirs", "theirs")
+	r.movedAside("photos", "edited")
 }
 
 func TestGetOfTheFormerReleaseResumes(t *testing.T) {
@@ -153,7 +161,7 @@ func TestGetOfTheFormerReleaseResumes(t *testing.T) {
 	record := filepath.Join(os.Getenv(env.RepoVar), fmt.Sprintf("unfinished-get-%.16x", sha256.Sum256([]byte(target))))
 	r.write(record, `{"ref":"`+r.root+`","named":true,"since":"0001-01-01T00:00:00Z"}`)
 	for range 2 {
-		r.exits(3, "get", r.root, "-o", "out")
+		r.exits(3, "get", "--replace", r.root, "-o", "out")
 		r.holds("out", "theirs", "mine")
 	}
 	if _, err := os.Stat(record); err == nil {

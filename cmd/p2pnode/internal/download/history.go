@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
@@ -17,40 +18,74 @@ import (
 )
 
 const (
-	// historyPrefix begins the name of a history's file. A hash of the destination and the sender follows.
+	// historyPrefix begins the name of a history's file. A hash of the folder and the sender follows.
 	historyPrefix = "download-history-"
 	// historiesMax is how many of the latest histories are kept.
-	historiesMax = 64
+	historiesMax = 1024
 )
 
-// A historyFile stores the extract.History of one destination and one sender, so that one sender's files never count as
-// another's. It is a cache: without it, every file there counts as the user's own.
+// A historyFile stores the extract.History of one folder and one sender, so that one sender's files never count as
+// another's. Without it, every file there counts as the user's own.
 type historyFile string
 
-func historyOf(q Request) historyFile {
-	dir := q.Repo
-	if q.Temporary || node.IsBackup(dir) { // a download leaves a backup unchanged
-		dir = cacheFolder() + "-history"
+// historyOf returns the history of the sender and a folder. A user may download with and without a repo in turns, so
+// the latest of its places counts.
+func (d *download) historyOf(dir string) *extract.History {
+	dir, _ = filepath.Abs(dir)
+	if d.histories[dir] != nil {
+		return d.histories[dir]
 	}
-	out, _ := filepath.Abs(q.Out)
-	sum := sha256.Sum256([]byte(out + "\x00" + q.Sender))
-	return historyFile(filepath.Join(dir, fmt.Sprintf("%s%x", historyPrefix, sum[:16])))
+
+	var latest historyFile
+	var saved time.Time
+	for _, place := range []string{d.UserRepo, historyFolder()} {
+		f := historyIn(place, dir, d.Sender)
+		if info, err := os.Stat(string(f)); place != "" && err == nil && info.ModTime().After(saved) {
+			latest, saved = f, info.ModTime()
+		}
+	}
+	d.histories[dir] = latest.load()
+	return d.histories[dir]
 }
 
-func (f historyFile) load() extract.History {
-	h := make(extract.History)
+// saveHistories saves the histories that have been read, of which the download has added to one.
+func (d *download) saveHistories() {
+	place := d.Repo
+	if d.Temporary || node.IsBackup(place) { // a download leaves a backup unchanged
+		place = historyFolder()
+	}
+	for dir, h := range d.histories {
+		historyIn(place, dir, d.Sender).save(h)
+	}
+}
+
+// historyFolder holds the histories of gets without a repo.
+func historyFolder() string { return cacheFolder() + "-history" }
+
+func historyIn(place, dir, sender string) historyFile {
+	sum := sha256.Sum256([]byte(dir + "\x00" + sender))
+	return historyFile(filepath.Join(place, fmt.Sprintf("%s%x", historyPrefix, sum[:16])))
+}
+
+// load returns an empty history if the file is missing or damaged.
+func (f historyFile) load() *extract.History {
 	text, _ := os.ReadFile(string(f))
-	if gob.NewDecoder(bytes.NewReader(text)).Decode(&h) != nil {
-		clear(h)
+	var h extract.History
+	if gob.NewDecoder(bytes.NewReader(text)).Decode(&h) == nil {
+		return &h
 	}
-	return h
+	var origins map[uint64]extract.Origin // all that release 0.6 has stored
+	if gob.NewDecoder(bytes.NewReader(text)).Decode(&origins) == nil {
+		return &extract.History{Origins: origins, Pathless: true}
+	}
+	return new(extract.History)
 }
 
-// save is best effort, since a lost history only costs bandwidth.
-func (f historyFile) save(h extract.History) {
+// save is best effort, since a lost history costs only bandwidth and needless copies.
+func (f historyFile) save(h *extract.History) {
 	dir := filepath.Dir(string(f))
 	var text bytes.Buffer
-	if len(h) == 0 || gob.NewEncoder(&text).Encode(h) != nil || os.MkdirAll(dir, 0o700) != nil {
+	if len(h.Origins)+len(h.Paths) == 0 || gob.NewEncoder(&text).Encode(h) != nil || os.MkdirAll(dir, 0o700) != nil {
 		return
 	}
 	_ = outfile.Write(string(f), text.Bytes(), outfile.Options{Mode: 0o600, FolderOwner: true})

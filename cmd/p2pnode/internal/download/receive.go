@@ -24,11 +24,10 @@ import (
 
 // Request is a download to a path.
 type Request struct {
-	// Options reach package extract as they are, except for Cid, Existing, History, Progress, Spare and Staging, which
+	// Options reach package extract as they are, except for Cid, History, Progress, Spare and Staging, which
 	// Receive sets. InPlace is a wish, which the strategy may overrule.
 	extract.Options
-	NoReplace bool          // existing files are left alone
-	Timeout   time.Duration // see control.Ref
+	Timeout time.Duration // see control.Ref
 
 	Client  *control.Client
 	Out     string
@@ -59,9 +58,10 @@ type Progress interface {
 // A download is a running Request.
 type download struct {
 	Request
-	earlier []Stage // the unfinished downloads of all repos, when this one began
-	former  string  // the file of formerRecord, or ""
-	meter   Progress
+	earlier   []Stage // the unfinished downloads of all repos, when this one began
+	former    string  // the file of formerRecord, or ""
+	meter     Progress
+	histories map[string]*extract.History // those that it has read, by absolute path
 
 	root       string // the content's CID once the daemon has told it; until then its reference
 	link       Stage  // to this download's stage; it has no Path until that exists
@@ -70,13 +70,10 @@ type download struct {
 
 // Receive runs a download, or resumes an earlier one.
 func Receive(ctx context.Context, q Request) (extract.Result, error) {
-	history := historyOf(q)
-	q.History = history.load()
 	q.Spare = q.Repo
 
-	// Earlier attempts decide whether this one resumes, and how it treats existing files.
+	// Earlier attempts decide whether this one resumes.
 	earlier := AllStages(q.UserRepo)
-	q.Existing = policyOf(q, earlier)
 	former, began := formerRecord(q.Repo, q.Ref, q.Out)
 	if former != "" {
 		q.Began = began
@@ -87,11 +84,12 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 	}
 
 	d := &download{Request: q, earlier: earlier, former: former, meter: q.StartMeter(), root: q.Ref, link: Stage{repo: q.Repo}}
+	d.histories = make(map[string]*extract.History)
 	done, err := d.run(ctx)
 	d.meter.End()
 
-	if done.Files > 0 && !q.DryRun {
-		history.save(q.History)
+	if (err == nil || done.Files > 0) && !q.DryRun {
+		d.saveHistories()
 	}
 	if d.unsuitable != nil && q.InPlace {
 		q.Note("%s; the download went through the repo", d.unsuitable)
@@ -99,19 +97,6 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 	d.cleanUp(ctx, err)
 	d.noteStages(done)
 	return done, err
-}
-
-// policyOf returns the treatment of existing files that differ.
-func policyOf(q Request, earlier []Stage) extract.Policy {
-	// Repeating a command in another folder is no consent to replace files there.
-	elsewhere := func(s Stage) bool { return s.Ref == q.Ref && !s.Named && !q.Named && !s.isAt(q.Out) }
-	switch {
-	case q.NoReplace:
-		return extract.Skip
-	case q.Foreign, slices.ContainsFunc(earlier, elsewhere):
-		return extract.KeepBoth
-	}
-	return extract.Replace
 }
 
 // checkGiven refuses a name that a ticket's issuer has chosen, if it is hidden or exists. An existing folder is

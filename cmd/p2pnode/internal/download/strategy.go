@@ -97,12 +97,12 @@ func (d *download) byJob(ctx context.Context, inPlace bool) (done extract.Result
 func (d *download) jobOptions() assemble.Options {
 	hasOlder := extract.HasOlder(d.Out)
 	// Inner nodes come from the repo, or are rebuilt from the files of an earlier download.
-	mayHaveNodes := !d.Temporary || len(d.History) > 0
+	mayHaveNodes := !d.Temporary || len(d.historyOf(d.Out).Origins) > 0
 	if info, err := os.Stat(d.Out); err == nil && !info.IsDir() && info.Size() <= block.SizeMax {
 		mayHaveNodes = false // an update would fetch the file's only block by CID, which cannot resume
 	}
 
-	o := assemble.Options{Update: hasOlder && mayHaveNodes, Sparing: d.DryRun || (d.NoReplace && hasOlder)}
+	o := assemble.Options{Update: hasOlder && mayHaveNodes, Sparing: d.DryRun || (d.Existing == extract.Skip && hasOlder)}
 	if d.Temporary && !d.DryRun && !hasOlder {
 		o.Eager = len(extract.StagesIn(d.Out))+len(extract.StagesIn(filepath.Dir(d.Out))) == 0
 	}
@@ -114,6 +114,7 @@ func (d *download) options(inPlace bool) extract.Options {
 	o := d.Options
 	o.Cid = d.root
 	o.InPlace = inPlace
+	o.History = d.historyOf
 	o.Progress = d.meter
 	o.Staging = func(path string) { d.linkStage(o.Record, path) }
 	return o

@@ -66,7 +66,8 @@ func getBait(m *member, _ *file) {
 	must(errors.Join(os.WriteFile(filepath.Join(out, "same"), mine, 0o600), os.WriteFile(filepath.Join(out, "tax"), elsewhere, 0o600)), "write the user's files")
 	_, err := m.node.OpenTicket(m.ctx(), text)
 	must(err, "open the bait")
-	history := make(extract.History)
+	delivered := new(extract.History)
+	history := func(string) *extract.History { return delivered }
 	for attempt := range 2 { // the second finds the files of the first
 		ctx, cancel := m.within(patience)
 		job, err := adapter.Of(m.node).AssembleOnto(ctx, unixfs.Path{Root: root}, assemble.Options{Update: true})

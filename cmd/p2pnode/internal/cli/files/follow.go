@@ -82,7 +82,7 @@ func followCommand(a *app) *cobra.Command {
 	f.Var((*env.SizeFlag)(&o.TrashMax), "trash-max", "limit of the trash, such as 2GB; 0 keeps none (default: the folders of a disk share a tenth of it)")
 	f.BoolVar(&o.Nested, "allow-nested", false, "begin although DIR overlaps a published or followed folder")
 	f.StringVar(&o.Exec, "exec", "", "run this shell `command` after each new version, until it succeeds")
-	downloadFlags(f, &o.Flags, "DIR")
+	downloadFlags(f, &o.Flags, "create symbolic links that stay inside DIR (default: skip all links)")
 	o.route.RegisterPortMapping(f)
 	return cmd
 }
@@ -300,7 +300,7 @@ func (a *app) printUpdate(f following, v node.Version, done extract.Result, whol
 		a.Warn("left out %s: follow needs that name", name)
 	}
 	done.Moved, done.Kept, done.Missing = nil, nil, nil // Moved is printed above; the next pass retries the others
-	a.noteEntries(done, f.mirror.Flags)
+	a.noteEntries(done)
 	a.Note("%s: %d new, %d replaced, %d deleted", f.dir, done.New, done.Replaced, done.Deleted)
 }
 

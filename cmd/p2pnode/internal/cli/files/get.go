@@ -6,6 +6,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -26,6 +27,8 @@ type getOptions struct {
 	download.Request
 	route env.RouteFlags
 
+	replace, noReplace bool
+
 	several bool   // several tickets are fetched, each under its own name
 	dir     string // where a target without -o goes; "" is the current folder
 }
@@ -37,20 +40,31 @@ func getCommand(a *app) *cobra.Command {
 		Short: "Download a file or directory by ticket or CID",
 		Long: "Download a file or directory to OUT, by default the last component of REF in the current folder.\n" +
 			"REF is a ticket, TICKET/path, a CID, CID/path or /ipns/NAME/path; - reads tickets from standard input.\n\n" +
-			"A file replaces an existing file, or is written to a device or pipe. A directory is merged into\n" +
-			"an existing directory. An OUT that ends in / is a folder, created if needed. -o - prints a file,\n" +
+			"A file replaces the file that -o names, or is written to a device or pipe. A directory is merged\n" +
+			"into an existing directory. An OUT that ends in / is a folder, created if needed. -o - prints a file,\n" +
 			"or a directory as a tar archive. The command never writes outside OUT, and a file gets its final\n" +
 			"name only when it is complete. A name that the file system rejects is changed and reported.\n\n" +
+			"Inside a folder, only a file that this sender has delivered, and that is unchanged, is replaced.\n" +
+			"Any other moves aside, as NAME.p2pnode-old.EXT, unless you pass --replace. Symbolic links are\n" +
+			"created if they stay inside OUT.\n\n" +
 			"An older copy at OUT supplies the blocks that it has, so only the differences travel. Blocks\n" +
 			"from files that this sender did not send are served to no peer, unless you pass --seed-existing.\n\n" +
 			"With a repo, the content is stored there and copied to OUT. With --in-place it is written once,\n" +
 			"to OUT; that is the default without a repo, and where two copies would not fit.\n\n" +
 			"Repeating an interrupted command resumes the download, also with a new ticket or a newer version:\n" +
-			"the finished blocks are kept for 7 days (see \"p2pnode downloads\"). A file that you save in OUT after\n" +
-			"the download began stays, and the downloaded version is written beside it (exit code 3).",
+			"the finished blocks are kept for 7 days (see \"p2pnode downloads\").",
 		Args:        env.TicketArgs(cobra.ExactArgs(1)),
 		Annotations: env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case o.replace && o.noReplace:
+				return env.Usage("--replace and --no-replace contradict each other: remove one")
+			case o.replace:
+				o.Existing = extract.Replace
+			case o.noReplace:
+				o.Existing = extract.Skip
+			}
+
 			args = env.JoinTicket(args)
 			if isTicket(args[0]) {
 				return a.getTickets(cmd.Context(), args[0], o)
@@ -78,16 +92,17 @@ func getCommand(a *app) *cobra.Command {
 	f.StringVarP(&o.Out, "output", "o", "", "destination: a name, a folder/, or - for standard output")
 	f.BoolVar(&o.InPlace, "in-place", false, "write the content only to OUT, without a copy in the repo")
 	f.BoolVar(&o.DryRun, "dry-run", false, "list the changes to OUT without making them")
-	f.BoolVar(&o.NoReplace, "no-replace", false, "leave existing files alone, and download only the others")
-	downloadFlags(f, &o.Flags, "OUT")
+	f.BoolVar(&o.replace, "replace", false, "overwrite your own and edited files in OUT, instead of moving them aside")
+	f.BoolVar(&o.noReplace, "no-replace", false, "leave existing files alone, and download only the others")
+	downloadFlags(f, &o.Flags, "if REF itself is a symbolic link, create it")
 	env.TimeoutFlag(f, &o.Timeout)
 	o.route.RegisterPortMapping(f)
 	return cmd
 }
 
-// downloadFlags declares the flags that get and follow share. destination is the command's word for its folder.
-func downloadFlags(f *pflag.FlagSet, o *extract.Flags, destination string) {
-	f.BoolVar(&o.Symlinks, "symlinks", false, "create symbolic links that stay inside "+destination+" (default: skip all links)")
+// downloadFlags declares the flags that get and follow share. symlinks is the command's help for that flag.
+func downloadFlags(f *pflag.FlagSet, o *extract.Flags, symlinks string) {
+	f.BoolVar(&o.Symlinks, "symlinks", false, symlinks)
 	f.BoolVar(&o.SeedExisting, "seed-existing", false, "also serve the blocks that come from your own files at the destination")
 }
 
@@ -137,7 +152,7 @@ func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, 
 
 	done, err := download.Receive(ctx, q)
 	if err != nil {
-		a.noteEntries(done, o.Flags)
+		a.noteEntries(done)
 		if len(done.Missing) > 0 {
 			a.noteCounts(done, o)
 			return &control.Error{Code: control.CodeNotFound, Message: err.Error(), Reason: assemble.ReasonLost, Retryable: true,
@@ -173,18 +188,22 @@ func (a *app) getStream(ctx context.Context, b *env.Backend, ref, name string, o
 	m.End()
 
 	if err == nil && isFolder {
-		a.noteSkipped(done, o.Flags)
+		a.noteSkipped(done)
 		a.Note("wrote the folder %s as a tar archive: %s, %s", name, env.Count(done.Files, "file"), env.Size(done.Bytes))
 	}
 	return err
 }
 
 // noteSkipped counts the entries that a get passes over by design.
-func (a *app) noteSkipped(done extract.Result, o extract.Flags) {
-	switch links := done.Skipped - len(done.Unlinked); {
-	case links > 0 && o.Symlinks:
-		a.Note("skipped %s pointing outside the destination", env.Count(links, "symbolic link"))
-	case links > 0:
+func (a *app) noteSkipped(done extract.Result) {
+	if links := done.Outside; len(links) > 0 {
+		named := strings.Join(links[:min(len(links), env.NamesShown)], ", ")
+		if more := len(links) - env.NamesShown; more > 0 {
+			named += fmt.Sprintf(" and %d more", more)
+		}
+		a.Warn("skipped %s pointing outside the destination: %s", env.Count(len(links), "symbolic link"), named)
+	}
+	if links := done.Skipped - len(done.Unlinked) - len(done.Outside); links > 0 { // only a follower skips others
 		a.Note("skipped %s; use --symlinks to create links that stay inside the destination", env.Count(links, "symbolic link"))
 	}
 	if done.Parts > 0 {
@@ -193,7 +212,7 @@ func (a *app) noteSkipped(done extract.Result, o extract.Flags) {
 }
 
 // noteEntries reports the entries that a get has skipped, renamed or moved, or could not fetch.
-func (a *app) noteEntries(done extract.Result, o extract.Flags) {
+func (a *app) noteEntries(done extract.Result) {
 	each := func(names []string, format string) {
 		for _, name := range names {
 			a.Warn(format, name)
@@ -204,7 +223,7 @@ func (a *app) noteEntries(done extract.Result, o extract.Flags) {
 			a.Warn(format, r.From, r.To)
 		}
 	}
-	a.noteSkipped(done, o)
+	a.noteSkipped(done)
 	pairs(done.Renamed, "renamed %s to %s: the file system does not allow that name")
 	pairs(done.Moved, "moved your %s to %s: the download needs its name")
 	each(done.Unlinked, "skipped %s: the destination does not support symbolic links")
@@ -232,7 +251,7 @@ func (a *app) noteCounts(done extract.Result, o getOptions) {
 
 // printGot prints the result of a get, and returns ErrLeftOut if entries are missing from it.
 func (a *app) printGot(done extract.Result, o getOptions) error {
-	a.noteEntries(done, o.Flags)
+	a.noteEntries(done)
 	err := a.Result(done, func() error {
 		for _, c := range done.Plan {
 			if err := a.Println(string(c.Action), c.Path); err != nil {
@@ -281,5 +300,7 @@ func (a *app) getByName(ctx context.Context, b *env.Backend, ref string, o getOp
 	if err != nil {
 		return err
 	}
+	name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(ref, "ipns://"), "/ipns/"), "/")
+	o.Sender = "/ipns/" + name
 	return a.get(ctx, b, r.Path, path.Base(path.Clean(ref)), o)
 }
