@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
+	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -108,6 +109,29 @@ func (a *Env) With(ctx context.Context, f func(*Backend) error) error {
 func (b *Backend) Use(f func(*Backend) error) error {
 	err := b.explain(f(b))
 	return errors.Join(err, b.Close())
+}
+
+// Deliver is [Backend.Use] for an f whose work lies outside the repo. A repo that cannot be closed, as on a full disk,
+// then spoils nothing, and so does not fail the command.
+func (a *Env) Deliver(b *Backend, f func(*Backend) error) error {
+	err := b.explain(f(b))
+	closing := b.Close()
+	if err != nil && !errors.Is(err, ErrLeftOut) {
+		return errors.Join(err, closing)
+	}
+	if closing != nil && !download.IsTempRepo(b.Repo) {
+		a.Warn("the output is complete, but the repo may lack its copy: %v", closing)
+	}
+	return err
+}
+
+// WithOutput is [Env.With] by the rule of [Env.Deliver].
+func (a *Env) WithOutput(ctx context.Context, f func(*Backend) error) error {
+	b, err := a.open(ctx)
+	if err != nil {
+		return err
+	}
+	return a.Deliver(b, f)
 }
 
 // OnNode returns the RunE of a command that needs nothing before [Env.With].

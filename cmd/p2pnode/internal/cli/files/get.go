@@ -77,7 +77,7 @@ func getCommand(a *app) *cobra.Command {
 			if o.Repo, err = a.Repo(); err != nil {
 				return err
 			}
-			return a.With(cmd.Context(), func(b *env.Backend) error {
+			return a.WithOutput(cmd.Context(), func(b *env.Backend) error {
 				if err := a.MapPort(cmd.Context(), b, o.route); err != nil {
 					return err
 				}

@@ -48,7 +48,7 @@ func (a *app) getTickets(ctx context.Context, arg string, o getOptions) error {
 // withRef runs f on the reference that arg is, or that the ticket in arg is for.
 func (a *app) withRef(ctx context.Context, arg string, f func(b *env.Backend, ref string) error) error {
 	if !isTicket(arg) {
-		return a.With(ctx, func(b *env.Backend) error { return f(b, arg) })
+		return a.WithOutput(ctx, func(b *env.Backend) error { return f(b, arg) })
 	}
 	text, err := a.Ticket(arg)
 	if err != nil {
@@ -72,7 +72,7 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 	// A temporary repo is dropped after a success. After a failure it stays for a resume, unless it is empty. That
 	// holds even if the destination was refused: a small share has arrived by then, and its sender may leave.
 	empty := false
-	err = b.Use(func(b *env.Backend) error {
+	err = a.Deliver(b, func(b *env.Backend) error {
 		var s control.Share
 		err := a.MapPort(ctx, b, *route)
 		if err == nil {
