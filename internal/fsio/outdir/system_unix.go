@@ -28,6 +28,9 @@ func DeviceOf(info fs.FileInfo) uint64 { return uint64(info.Sys().(*syscall.Stat
 // IsOwn reports whether this process may change a file's mode.
 func IsOwn(info fs.FileInfo) bool { return os.Geteuid() == 0 || os.Geteuid() == ownerOf(info) }
 
+// SameOwner reports whether two files belong to one user.
+func SameOwner(a, b fs.FileInfo) bool { return ownerOf(a) == ownerOf(b) }
+
 // IsWritable reports whether this process may write to a place.
 func IsWritable(p Place) bool { return unix.Faccessat(p.fd(), p.Name, unix.W_OK, 0) == nil }
 

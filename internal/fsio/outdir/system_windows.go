@@ -24,6 +24,9 @@ func DeviceOf(fs.FileInfo) uint64 { return 0 }
 // IsOwn reports whether this process may change a file's mode.
 func IsOwn(fs.FileInfo) bool { return true }
 
+// SameOwner reports whether two files belong to one user, as far as their attributes tell.
+func SameOwner(_, _ fs.FileInfo) bool { return true }
+
 // IsWritable reports whether this process may write to a place.
 func IsWritable(Place) bool { return true }
 

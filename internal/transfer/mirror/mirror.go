@@ -3,7 +3,8 @@
 //
 // A mirror's state lies in one folder (state.go). Its index lists the entries that it has written, so that an update
 // skips the unchanged ones, and a scan finds the user's edits (scan.go). A replaced or deleted file moves to a shelf
-// (shelf.go): to the trash, which has a limit (trash.go), or to the kept files if the user has edited it.
+// (shelf.go): to the trash, which has a limit (trash.go), or to the kept files if the user has edited it. The shelves
+// lie out of a web server's reach (shelf_place.go).
 //
 // Invariant: a mirror destroys only bytes whose checksum it has recorded as those of a version.
 package mirror
@@ -61,12 +62,13 @@ type Options struct {
 // A Mirror is a folder that is kept equal to the versions of a tree. It is not safe for concurrent use, except as a
 // neighbour in MakeRoom.
 type Mirror struct {
-	o      Options
-	dir    string
-	folder fs.FileInfo // of dir, when it was opened
-	state  string
-	lock   *flock.Flock
-	index  index
+	o       Options
+	dir     string
+	folder  fs.FileInfo // of dir, when it was opened
+	state   string
+	shelves string // the folder of the trash and the kept files; it may not exist
+	lock    *flock.Flock
+	index   index
 
 	shelving    sync.Mutex // held by a call that may change the trash
 	trashSize   int64      // bytes at the last listing, adjusted by each change since
@@ -77,6 +79,7 @@ type Mirror struct {
 type index struct {
 	Source, Basis string
 	Folder        string // the mirror's path, if the state lies outside it
+	Beside        string // the mirror's path in the last run, beside which its shelves may lie
 	Sequence      uint64
 	Entries       map[string]*extract.Indexed // by path on disk; the root is "."
 }
@@ -105,6 +108,10 @@ func Open(dir string, o Options) (_ *Mirror, err error) {
 		return nil, fmt.Errorf("%s %w: it belongs to %s; name another folder, or delete its index", o.State, ErrBadState, m.index.Folder)
 	}
 
+	if err := m.placeShelves(); err != nil {
+		m.Close()
+		return nil, err
+	}
 	_ = m.subscribe() // a full disk must not keep the mirror from emptying its trash
 	m.index.Folder = ""
 	if m.isApart() {

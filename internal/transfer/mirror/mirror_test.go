@@ -3,6 +3,7 @@ package mirror
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -89,16 +90,30 @@ func (f *follower) contents(below string) map[string]string {
 	return found
 }
 
+// shelved returns the texts of the files on the shelves, by their paths there.
+func (f *follower) shelved() map[string]string {
+	found := make(map[string]string)
+	_ = fs.WalkDir(os.DirFS(f.shelves), ".", func(at string, d fs.DirEntry, err error) error { // there may be none
+		if err == nil && d.Type().IsRegular() && (strings.HasPrefix(at, keptName) || strings.HasPrefix(at, trashName)) {
+			found[at] = string(must.Get(os.ReadFile(f.shelf(at))))
+		}
+		return nil
+	})
+	return found
+}
+
 // want compares the folder with pairs, in which a shelved file is "kept:path" or "trash:path".
 func (f *follower) want(pairs string) {
 	f.t.Helper()
 	var got []string
 	for at, text := range f.contents("") {
-		if names := strings.SplitN(at, "/", 4); names[0] != StateName {
+		if !strings.HasPrefix(at, StateName+"/") {
 			got = append(got, at+"="+text)
-		} else if names[1] == KeptName || names[1] == trashName {
-			got = append(got, names[1]+":"+names[3]+"="+text)
 		}
+	}
+	for at, text := range f.shelved() {
+		names := strings.SplitN(at, "/", 3)
+		got = append(got, names[0]+":"+names[2]+"="+text)
 	}
 	if slices.Sort(got); !slices.Equal(got, slices.Sorted(strings.FieldsSeq(pairs))) {
 		f.t.Errorf("the folder has %s, want %s", got, pairs)
@@ -217,7 +232,7 @@ func TestMirrorFailsAtEveryStep(t *testing.T) {
 		if got := f.contents(""); got["a"] != "11" || got["gone"] != "33" || got["new"] != "" {
 			t.Errorf("step %d: the folder has not gone back", steps)
 		}
-		must.Do(os.RemoveAll(f.State(trashName)))
+		must.Do(os.RemoveAll(f.shelf(trashName)))
 		f.sync(next)
 		f.want("a=44 d/b=55 new=66 trash:a=11 trash:d/b=22 trash:gone=33")
 	}
@@ -247,7 +262,7 @@ func TestMirrorTrash(t *testing.T) {
 	f.want("a=2 trash:a=1")
 	for at, days := range map[string]int{"recent": 6, "d/old": 9, "written": 9} {
 		day := time.Now().UTC().AddDate(0, 0, -days).Format(time.DateOnly)
-		if name := transfertest.Put(f.State(trashName), day+"/"+at, "X"); at != "written" {
+		if name := transfertest.Put(f.shelf(trashName), day+"/"+at, "X"); at != "written" {
 			must.Do(os.Chtimes(name, dayOf(day), dayOf(day)))
 		}
 	}

@@ -64,8 +64,13 @@ func (h *history) follow(f *follower) {
 	}
 	for at, text := range f.contents("") {
 		_, wanted := h.Tree[at]
-		if !wanted && !h.Precious[text] && !strings.HasPrefix(at, StateName) || strings.Contains(at, KeptName) && !h.Precious[text] {
+		if !wanted && !h.Precious[text] && !strings.HasPrefix(at, StateName) {
 			h.Errorf("%s is left, and is not the user's", at)
+		}
+	}
+	for at, text := range f.shelved() {
+		if strings.HasPrefix(at, keptName) && !h.Precious[text] {
+			h.Errorf("%s is kept, and is not the user's", at)
 		}
 	}
 }
@@ -112,8 +117,8 @@ func (h *history) tryVersion(f *follower) {
 // wantPrecious requires the user's contents outside the trash. After a failure they may be in the stage.
 func (h *history) wantPrecious(staged bool) {
 	found := make(map[string]bool)
-	for _, at := range transfertest.Files(h.T, h.Out) {
-		if data, _ := os.ReadFile(filepath.Join(h.Out, at)); !strings.Contains(at, trashName) && (staged || !strings.Contains(at, "unfinished")) {
+	for _, at := range transfertest.Files(h.T, h.Dir) {
+		if data, _ := os.ReadFile(filepath.Join(h.Dir, at)); !strings.Contains(at, trashName) && (staged || !strings.Contains(at, "unfinished")) {
 			found[string(data)] = true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
@@ -17,9 +18,9 @@ import (
 // A mirror overwrites nothing. A file that it has written goes to trash/DAY/PATH, and any other to kept/TIME/PATH. A
 // file in the trash has its day as its time, which reveals a later write by a program that still has it open.
 
-// The shelves, in the state folder.
+// The shelves. shelf_place.go says where they lie.
 const (
-	KeptName  = "kept"
+	keptName  = "kept"
 	trashName = "trash"
 )
 
@@ -33,7 +34,7 @@ func (m *Mirror) shelve(file extract.Displaced, notes *extract.Result) error {
 	}
 
 	// The trash holds only the latest former version of a path.
-	for _, day := range outdir.NamesIn(m.State(trashName), 0) {
+	for _, day := range outdir.NamesIn(m.shelf(trashName), 0) {
 		m.destroy(day, file.At, notes)
 	}
 
@@ -48,27 +49,36 @@ func (m *Mirror) shelve(file extract.Displaced, notes *extract.Result) error {
 
 // keep moves a file of the user's to the shelf that is never emptied.
 func (m *Mirror) keep(from outdir.Place, at string, notes *extract.Result) error {
-	to, err := m.put(from, path.Join(KeptName, time.Now().UTC().Format("2006-01-02T150405")), at)
+	to, err := m.put(from, path.Join(keptName, time.Now().UTC().Format("2006-01-02T150405")), at)
 	if err != nil {
 		return err
 	}
 	notes.Moved = append(notes.Moved, extract.Renamed{From: at, To: m.shown(to)})
-
-	// This may be the user's only copy, so sync every folder on the way to it.
-	for to != "." && err == nil {
-		to = path.Dir(to)
-		var dir *os.File
-		if dir, err = os.Open(m.State(to)); err == nil {
-			err = cmp.Or(outfile.SyncFolder(dir), dir.Close())
-		}
-	}
-	return err
+	return m.syncWay(to) // it may be the user's only copy
 }
 
-// put renames a file to box/at, or box.2/at if that is taken, and returns the path.
+// syncWay syncs every folder on the way to a shelved file, up to the one that holds the shelves' folder.
+func (m *Mirror) syncWay(to string) error {
+	for name := m.shelf(to); len(name) >= len(m.shelves); {
+		name = filepath.Dir(name)
+		dir, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		if err := cmp.Or(outfile.SyncFolder(dir), dir.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// put renames a file to box/at, or box.2/at if that is taken, and returns the path. With at "", a folder becomes the box.
 func (m *Mirror) put(from outdir.Place, box, at string) (to string, err error) {
+	if err := m.makeShelves(); err != nil {
+		return "", err
+	}
 	var c outdir.Cursor
-	if err := c.Start(m.State("")); err != nil {
+	if err := c.Start(m.shelves); err != nil {
 		return "", err
 	}
 	defer c.Close()
@@ -81,7 +91,7 @@ func (m *Mirror) put(from outdir.Place, box, at string) (to string, err error) {
 		if !errors.Is(err, fs.ErrExist) {
 			break
 		}
-		to = fmt.Sprintf("%s.%d/%s", box, attempt+2, at)
+		to = path.Join(fmt.Sprintf("%s.%d", box, attempt+2), at)
 	}
 	return to, err
 }

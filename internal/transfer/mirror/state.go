@@ -14,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
-// StateName is the folder in which a mirror has its index, stage and shelves, unless Options.State names another.
+// StateName is the folder in which a mirror has its index, stage and subscription, unless Options.State names another.
 // No version may write that name.
 const StateName = ".p2pnode"
 
@@ -104,11 +104,11 @@ func (m *Mirror) takeOver(inside string) error {
 	return err
 }
 
-// shown returns the path of a name in the state folder as a Result has it.
+// shown returns the path of a shelved file as a Result has it.
 func (m *Mirror) shown(name string) string {
-	rel, err := filepath.Rel(m.dir, m.State(name))
+	rel, err := filepath.Rel(m.dir, m.shelf(name))
 	if err != nil {
-		return m.State(name)
+		return m.shelf(name)
 	}
 	return filepath.ToSlash(rel)
 }

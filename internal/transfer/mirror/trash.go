@@ -35,7 +35,7 @@ func dayOf(name string) time.Time {
 // kept files instead. After a failure it stays.
 func (m *Mirror) destroy(day, at string, notes *extract.Result) {
 	var c outdir.Cursor
-	if c.Start(m.State("")) != nil {
+	if c.Start(m.shelves) != nil {
 		return
 	}
 	defer c.Close()
@@ -58,7 +58,7 @@ func (m *Mirror) destroy(day, at string, notes *extract.Result) {
 func (m *Mirror) expire(notes *extract.Result) {
 	var empty func(day, at string)
 	empty = func(day, at string) {
-		name := m.State(path.Join(trashName, day, at))
+		name := m.shelf(path.Join(trashName, day, at))
 		if info, err := os.Lstat(name); err == nil && info.IsDir() {
 			for _, below := range outdir.NamesIn(name, 0) {
 				empty(day, path.Join(at, below))
@@ -66,7 +66,7 @@ func (m *Mirror) expire(notes *extract.Result) {
 		}
 		m.destroy(day, at, notes)
 	}
-	for _, day := range outdir.NamesIn(m.State(trashName), 0) {
+	for _, day := range outdir.NamesIn(m.shelf(trashName), 0) {
 		if began := dayOf(day); !began.IsZero() && time.Since(began) > trashTime {
 			empty(day, "")
 		}
@@ -84,7 +84,7 @@ func trashedSize(info fs.FileInfo) int64 { return max(outdir.Allocated(info), ex
 
 // listTrash returns the files of the trash, oldest first, and their size.
 func (m *Mirror) listTrash() (files []trashed, total int64) {
-	_ = fs.WalkDir(os.DirFS(m.State(trashName)), ".", func(name string, d fs.DirEntry, err error) error {
+	_ = fs.WalkDir(os.DirFS(m.shelf(trashName)), ".", func(name string, d fs.DirEntry, err error) error {
 		day, at, _ := strings.Cut(name, "/")
 		if err != nil || d.IsDir() || dayOf(day).IsZero() {
 			return nil

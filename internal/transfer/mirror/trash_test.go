@@ -29,7 +29,7 @@ func (f *follower) trashNames() string {
 func (f *follower) fillTrash(paths ...string) {
 	for i, at := range paths {
 		day := time.Now().UTC().AddDate(0, 0, -1-i).Format(time.DateOnly)
-		must.Do(os.Chtimes(transfertest.Put(f.State(trashName), day+"/"+at, string(transfertest.Noise(1, 64<<10))), dayOf(day), dayOf(day)))
+		must.Do(os.Chtimes(transfertest.Put(f.shelf(trashName), day+"/"+at, string(transfertest.Noise(1, 64<<10))), dayOf(day), dayOf(day)))
 	}
 }
 
@@ -52,7 +52,7 @@ func TestTrashHasALimit(t *testing.T) {
 func TestTrashGivesWayAndKeptFilesDoNot(t *testing.T) {
 	f := newFollower(t)
 	f.fillTrash("a", "b", "c", "written")
-	transfertest.Put(f.State(trashName), time.Now().UTC().AddDate(0, 0, -4).Format(time.DateOnly)+"/written", "mine")
+	transfertest.Put(f.shelf(trashName), time.Now().UTC().AddDate(0, 0, -4).Format(time.DateOnly)+"/written", "mine")
 	free, _ := extract.SpaceAt(f.out)
 	for _, failure := range []error{nil, os.ErrPermission, &extract.SpaceError{Need: free + 1<<40}, &extract.SpaceError{Need: 1}} {
 		if _, freed := f.MakeRoom(failure); freed {

@@ -98,7 +98,7 @@ func Selection(dir string, patterns []string) (func(path string, dir bool) bool,
 
 // Kept returns the folder that holds the user's edits, or "" if there are none.
 func (f *Follower) Kept() string {
-	kept := f.Mirror.State(mirror.KeptName)
+	kept := f.Mirror.Kept()
 	if entries, _ := os.ReadDir(kept); len(entries) == 0 {
 		return ""
 	}

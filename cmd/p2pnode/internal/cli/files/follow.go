@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,9 +58,10 @@ func followCommand(a *app) *cobra.Command {
 		Long: "Keep DIR at the newest version of REF until Ctrl-C, and pass it on to other followers. REF is a\n" +
 			"ticket of \"p2pnode share --live\", or /ipns/NAME; - reads the ticket from standard input. The\n" +
 			"command needs no repo or daemon. Only differences travel.\n\n" +
-			"Files that you add stay. A file that you edit moves to DIR/.p2pnode/kept, and the published one\n" +
-			"returns. The last replaced or deleted copy of each file stays in DIR/.p2pnode/trash for 7 days,\n" +
-			"unless the trash exceeds --trash-max or an update needs the space.",
+			"Files that you add stay. A file that you edit moves to the kept files, and the published one\n" +
+			"returns. The last replaced or deleted copy of each file stays in the trash for 7 days, unless\n" +
+			"that exceeds --trash-max or an update needs the space. Both lie beside DIR, in a hidden folder\n" +
+			".DIR.p2pnode-SECRET, or under a secret name in DIR/.p2pnode where that is impossible.",
 		Args:        env.TicketArgs(cobra.ExactArgs(2)),
 		Annotations: env.Serves(),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -78,7 +78,7 @@ func followCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.remember, "remember", false, "record the folder and these flags for p2pnode folders run, and exit")
 	f.StringArrayVar(&o.Only, "only", nil, "follow only paths that match a .gitignore-style `pattern`, such as '*.pdf'; repeatable")
 	f.BoolVar(&o.NoDelete, "no-delete", false, "keep the files that the publisher deletes")
-	f.StringVar(&o.State, "state", "", "keep the index, the trash and your kept edits in this `folder` (default: DIR/.p2pnode)")
+	f.StringVar(&o.State, "state", "", "keep the index, the trash and your kept edits in this `folder` (default: in and beside DIR)")
 	f.Var((*env.SizeFlag)(&o.TrashMax), "trash-max", "limit of the trash, such as 2GB; 0 keeps none (default: the folders of a disk share a tenth of it)")
 	f.BoolVar(&o.Nested, "allow-nested", false, "begin although DIR overlaps a published or followed folder")
 	f.StringVar(&o.Exec, "exec", "", "run this shell `command` after each new version, until it succeeds")
@@ -191,7 +191,7 @@ func (a *app) follow(ctx context.Context, arg, dir string, o followOptions) erro
 		return err
 	}
 
-	return b.Use(func(b *env.Backend) error {
+	return a.Deliver(b, func(b *env.Backend) error {
 		if err := a.MapPort(ctx, b, o.route); err != nil {
 			return err
 		}
@@ -222,8 +222,8 @@ func (a *app) openFollower(f following, n *node.Node, board *live.Board) (*live.
 		OnUpdate: func(v node.Version, done extract.Result, whole bool) { a.printUpdate(f, v, done, whole) },
 		OnState:  func(v node.Version, problem string) { a.printState(f, v, problem, board.Read().Contact) },
 	}
-	if follower.Kept() != "" {
-		a.Note("earlier edits of yours are in %s", filepath.Join(cmp.Or(f.mirror.State, filepath.Join(f.dir, mirror.StateName)), mirror.KeptName))
+	if kept := follower.Kept(); kept != "" {
+		a.Note("earlier edits of yours are in %s", kept)
 	}
 	return follower, nil
 }
@@ -291,7 +291,7 @@ func (a *app) printUpdate(f following, v node.Version, done extract.Result, whol
 		}{stateOf(v, ""), done, f.hook.Dir})
 	}
 	for _, m := range done.Moved {
-		a.Warn("kept your %s as %s", m.From, filepath.Join(f.dir, m.To))
+		a.Warn("kept your %s as %s", m.From, pathFrom(f.dir, m.To))
 	}
 	if !whole {
 		return
@@ -302,6 +302,14 @@ func (a *app) printUpdate(f following, v node.Version, done extract.Result, whol
 	done.Moved, done.Kept, done.Missing = nil, nil, nil // Moved is printed above; the next pass retries the others
 	a.noteEntries(done)
 	a.Note("%s: %d new, %d replaced, %d deleted", f.dir, done.New, done.Replaced, done.Deleted)
+}
+
+// pathFrom joins a folder and a path that may lead up from it. Where dir is a link, that goes up from the link's target.
+func pathFrom(dir, rel string) string {
+	if info, err := os.Lstat(filepath.Clean(dir)); err == nil && !info.IsDir() && !filepath.IsLocal(rel) {
+		dir, _ = outdir.Resolve(dir)
+	}
+	return filepath.Join(dir, rel)
 }
 
 // printState prints the status line.
