@@ -26,11 +26,12 @@ import (
 
 // Main runs the program and exits.
 func Main() {
+	args := env.TakeArgs()
 	undo := env.AdaptProcess()
 	stderr := env.NewOutlet(os.Stderr)
 	env.EscapeLibraryLogs(stderr)
 	env.LimitMemory()
-	code := run(os.Args[1:], os.Stdin, os.Stdout, stderr)
+	code := run(args, os.Stdin, os.Stdout, stderr)
 	undo()
 	os.Exit(code)
 }
