@@ -167,6 +167,7 @@ func baseClasses() []class {
 		{CodeCorrupt, "the backup is unchanged; back up to an empty folder, or stop the daemon and restore its content: p2pnode restore DIR", false, is(node.ErrBackupAhead)},
 		{CodeCorrupt, "to list damaged blocks: p2pnode verify; to repair them from a backup, with the daemon stopped: p2pnode restore DIR", false, is(node.ErrSourceDamaged)},
 		{CodeCorrupt, "", false, is(node.ErrArchiveDamaged)},
+		{CodeConfig, "restore into a new repo with --repo, or replace this repo's settings with --settings", false, is(node.ErrSettings)},
 		{CodeCorrupt, "keep the folder; to recover it, or a backup, into a new repo: p2pnode restore --repo NEW FOLDER", false, is(badgerdb.ErrDamaged, node.ErrPinsDamaged)},
 		{CodeCorrupt, "run p2pnode verify; damaged blocks are fetched again when a peer has them", false, corrupt},
 		{CodeCorrupt, "", false, as[*codec.FormatError]},

@@ -34,8 +34,8 @@ type SavedSegment struct {
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 
-// Backup writes the running repo to w as a tar: all blocks, and a snapshot of roots, documents, denylists and settings. The
-// unpacked tar is a repo. The segments in have, which an earlier backup holds, are omitted. Compaction pauses
+// Backup writes the running repo to w as a tar: all blocks, and a snapshot of roots, documents, denylists, settings and keys, Options.PSK
+// among them. The unpacked tar is a repo. The segments in have, which an earlier backup holds, are omitted. Compaction pauses
 // meanwhile.
 //
 // Of in-place content it holds the references, not the files. All blocks are verified, including those in have. The tar is complete even after ErrSourceDamaged.
@@ -60,7 +60,7 @@ func (n adapterAPI) BackupAs(ctx context.Context, w io.Writer, have []SavedSegme
 			return err
 		}
 		source := backup.Source{Dir: n.dir, ReadOnly: n.readOnly, Disk: n.disk, State: state, Collector: n.collector,
-			Denylists: denylists, Format: format}
+			Denylists: denylists, PSK: n.confinement.psk, Format: format}
 		return source.Write(ctx, w, segments)
 	})
 }

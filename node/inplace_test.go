@@ -206,6 +206,7 @@ func TestBackupHoldsReferences(t *testing.T) {
 	must.Get(n.GC(t.Context(), node.GCOptions{}))
 	must.Succeed(t, os.Rename(path+".away", path))
 	newBystander(t).expect("after a restore", n, false, blocks...)
+	must.Succeed(t, n.ResumeShare(t.Context(), root))
 	mustReceive(t, online(t, node.Options{}), must.Get(n.Ticket(t.Context(), root)), data)
 }
 

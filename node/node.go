@@ -56,6 +56,7 @@ type Node struct {
 	attachments *attach.Set
 	mfs         *mfsroot.Set
 	denylists   *denylist.Lists
+	confinement confinement
 	provider    provider
 	webLinks    *weblink.Sender
 	webSent     *atomic.Int64 // bytes
@@ -117,6 +118,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 		return nil, fmt.Errorf("derive peer ID: %w", err)
 	}
 
+	n.recordConfinement(ctx, o)
 	if err := n.openPins(ctx); err != nil {
 		return nil, err
 	}

@@ -24,8 +24,12 @@ type RestoreOptions struct {
 	Note func(string)
 	// Key replaces the repo's private key from the next Open on. The previous key is kept beside it.
 	Key bool
-	// Settings replaces config.toml likewise, and adds the banned and allowed peers.
+	// Settings replaces config.toml likewise, and adds the allowed peers. Banned peers always return.
 	Settings bool
+	// Adopt, if not nil, gets the settings of each repo before any of its roots is restored, and makes sure that the
+	// node will run with them from its next Open on. Its error ends the restore. Without it, Restore fails with
+	// ErrSettings unless the node's Options restrict access as those settings did.
+	Adopt func(SavedSettings) error
 }
 
 // RestoreResult is the result of Restore.
@@ -50,6 +54,8 @@ type RestoreResult struct {
 //
 // Each path is a repo or backup, a tar or tar.gz of one, a CAR file, or a folder of such files. Restore
 // does not modify them, and fails with fs.ErrNotExist for a path without content.
+//
+// The content of a private network is restored only into that network: see RestoreOptions.Adopt.
 //
 // A ticket that the repo did not have is paused until [Node.ResumeShare], since it may have been withdrawn after the backup.
 //
@@ -84,9 +90,16 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	}
 
 	target := backup.Target{Dir: n.dir, State: n.state, Collector: n.collector, Labels: n.access, Pins: n.pins, Docs: docs, Names: n.names,
-		Provide: n.provide, Receive: receive, CheckLinks: n.checkLinks}
+		Provide: n.provide, Ban: n.scores.RestoreBans, Receive: receive, CheckLinks: n.checkLinks}
 	res, err := target.Restore(ctx, paths, backup.Options{
 		Key: o.Key, Settings: o.Settings,
+		Admit: func(s backup.Settings) (err error) {
+			if o.Adopt == nil {
+				return n.checkSettings(ctx, s, o.Settings)
+			}
+			call.Aside(func() { err = o.Adopt(SavedSettings(s)) })
+			return err
+		},
 		Pinned: func(p pin.Pin) {
 			if o.Pinned != nil {
 				call.Aside(func() { o.Pinned(Pin(p)) })

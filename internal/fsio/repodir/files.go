@@ -35,6 +35,10 @@ const (
 	FoldersFolder   = "folders"
 	UploadsFolder   = "upload-links"
 	ClaimName       = "used-by"
+	// ConfiguredDenylists gets a backup's copies of the lists that lay elsewhere. The last list decides, and this name sorts last.
+	ConfiguredDenylists = DenylistsFolder + "/~configured"
+	// PSKCopyName is a backup's copy of a private network's key that lay elsewhere. In a repo it counts as the operator's.
+	PSKCopyName = "configured-swarm.key"
 )
 
 // Files lists every file that p2pnode keeps in a repo. Tests fail on a file that is missing here, and on a backup that

@@ -121,6 +121,10 @@ func (r *restore) readTar(ctx context.Context, in io.Reader) (damaged *oldRepo, 
 		if err := r.openState(ctx, old); err != nil {
 			return nil, err
 		}
+		if damaged != nil && !old.outdated && mayLackSettings(old.dir) {
+			old.outdated = true
+			r.o.Note("the archive may have lost its settings, which decide who may read its roots, so only their names are used")
+		}
 	}
 	return damaged, nil
 }
@@ -164,7 +168,10 @@ func (u *unpacking) entry(ctx context.Context, name string, in io.Reader) error 
 	if err != nil {
 		return err
 	}
-	_, err = u.spool(in, path.Join(filepath.Base(old.dir), known))
+	file, err := u.spool(in, path.Join(filepath.Base(old.dir), known))
+	if errors.Is(err, ErrArchive) && known == settingsName {
+		return errors.Join(err, outfile.Remove(file)) // a part of the settings would pass for all of them
+	}
 	return err
 }
 

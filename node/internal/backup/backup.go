@@ -17,6 +17,7 @@
 //	state/*, state.mark
 //	backup.report        see report
 //	config.toml          and the other loose files: see isLoose
+//	configured-swarm.key the key of a private network that those lack: see settings.go
 //	blocks/VERSION
 //	version              last, so it marks a complete tar
 //

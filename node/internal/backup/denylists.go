@@ -20,9 +20,6 @@ import (
 // A backup has the blocks that the node's denylists deny, so it has the lists too. Otherwise a move or a restore would
 // publish those blocks again.
 
-// configuredFolder gets the lists that lay outside the repo. The last list decides, and this name sorts last.
-const configuredFolder = repodir.DenylistsFolder + "/~configured"
-
 // isDenylist reports whether a name with slashes is that of a list in a repo.
 func isDenylist(name string) bool {
 	below, ok := strings.CutPrefix(name, repodir.DenylistsFolder+"/")
@@ -33,7 +30,7 @@ func isDenylist(name string) bool {
 }
 
 // writeDenylists adds the node's denylists to the backup's tar. A list from outside the repo's denylists folder gets a
-// numbered name in configuredFolder.
+// numbered name in repodir.ConfiguredDenylists.
 func (r *run) writeDenylists() error {
 	if r.Format < repodir.Format {
 		return nil
@@ -45,7 +42,7 @@ func (r *run) writeDenylists() error {
 		name := filepath.ToSlash(relative)
 		if !isDenylist(name) {
 			configured++
-			name = fmt.Sprintf("%s/%04d.deny", configuredFolder, configured)
+			name = fmt.Sprintf("%s/%04d.deny", repodir.ConfiguredDenylists, configured)
 		}
 		paths[name] = list
 	}

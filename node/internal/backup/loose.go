@@ -39,24 +39,27 @@ func (r *run) writeLooseFiles() error {
 	if err != nil {
 		return err
 	}
+	if r.outsidePSK() != nil {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == repodir.PSKCopyName })
+	}
 	return r.writeFiles(r.Dir, names...)
 }
 
-// restoreLooseFiles restores the credentials of the node with its key, and the other files with its settings.
-func (r *restore) restoreLooseFiles(old *oldRepo) error {
-	if !r.o.Key && !r.o.Settings {
-		return nil
-	}
+// isCredential reports whether a loose file is restored with the node's key.
+func isCredential(name string) bool {
+	return strings.HasPrefix(name, repodir.TokenName) || strings.HasPrefix(name, "key.old-")
+}
+
+// isSetting reports whether a loose file is restored with the settings.
+func isSetting(name string) bool { return !isCredential(name) && name != repodir.PSKCopyName }
+
+func (r *restore) restoreLooseFiles(old *oldRepo, wanted func(name string) bool) error {
 	names, err := looseFiles(old.dir)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		wanted := r.o.Settings
-		if strings.HasPrefix(name, repodir.TokenName) || strings.HasPrefix(name, "key.old-") {
-			wanted = r.o.Key
-		}
-		if !wanted {
+		if !wanted(name) {
 			continue
 		}
 		if err := r.restoreFile(old, name, keyfile.ReplaceFile); err != nil {

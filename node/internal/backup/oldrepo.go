@@ -36,6 +36,7 @@ type oldRepo struct {
 	docs   *replica.Replica // nil if they cannot be listed
 
 	sameKey  bool // the target had its key before the restore
+	admitted bool // Options.Admit has accepted its settings
 	mixed    bool // it has blocks of another time than its state
 	doubtful bool // it may have had more roots
 	outdated bool // its roots may have been removed or withdrawn since, so only their names are used
@@ -135,18 +136,13 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 	if err := r.restoreNames(ctx, old); err != nil {
 		return fmt.Errorf("names: %w", err)
 	}
-	if r.o.Settings {
-		if err := r.restoreSettings(ctx, old); err != nil {
-			return fmt.Errorf("settings: %w", err)
-		}
-	}
 	if r.o.Key {
 		if err := r.restoreFile(old, "key", keyfile.ReplaceKey); err != nil {
 			return fmt.Errorf("key: %w", err)
 		}
-	}
-	if err := r.restoreLooseFiles(old); err != nil {
-		return err
+		if err := r.restoreLooseFiles(old, isCredential); err != nil {
+			return err
+		}
 	}
 	if err := r.restoreSyncRecords(ctx, old); err != nil {
 		return fmt.Errorf("members of documents: %w", err)
@@ -165,16 +161,21 @@ func (r *restore) finishRepo(ctx context.Context, old *oldRepo) error {
 
 // hasKeyOf reports whether the target has the key of an old repo. A missing key differs.
 func (r *restore) hasKeyOf(old *oldRepo) bool {
+	same, err := r.sharesKeyWith(old)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !r.o.Key {
+		r.skip("tickets and accounts that belong to the key: %v", err)
+	}
+	return same
+}
+
+func (r *restore) sharesKeyWith(old *oldRepo) (bool, error) {
 	if r.Dir == "" {
-		return false
+		return false, nil
 	}
 	here, hereErr := os.ReadFile(filepath.Join(r.Dir, "key"))
 	there, thereErr := os.ReadFile(filepath.Join(old.dir, "key"))
 	err := cmp.Or(hereErr, thereErr)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !r.o.Key {
-		r.skip("tickets and accounts that belong to the key: %v", err)
-	}
-	return err == nil && bytes.Equal(here, there)
+	return err == nil && bytes.Equal(here, there), err
 }
 
 // restoreDoc merges a document. Its own faults are reported, and do not stop the others.
@@ -199,21 +200,6 @@ func (r *restore) restoreDoc(ctx context.Context, d *replica.Doc, o replica.Rest
 		}
 	}
 	return nil
-}
-
-// peerOrders is where the state has the peers that were banned or allowed by hand.
-const peerOrders = "/standing"
-
-func (r *restore) restoreSettings(ctx context.Context, old *oldRepo) error {
-	if exists(filepath.Join(old.dir, "config.toml")) {
-		if err := r.restoreFile(old, "config.toml", keyfile.ReplaceFile); err != nil {
-			return err
-		}
-	}
-	if old.outdated {
-		return nil
-	}
-	return addMissing(ctx, r.State, old.state, peerOrders)
 }
 
 // addMissing copies the keys below a prefix that a state lacks.

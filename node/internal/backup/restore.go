@@ -42,18 +42,23 @@ type Target struct {
 	Docs      *replica.Replica // nil if it can have none
 	Names     *namesys.System
 	Provide   func(context.Context, ...cid.Cid) error
+	// Ban bans the peers that the operator of another state has banned.
+	Ban func(context.Context, ds.Read) error
 	// Receive adds the received tickets of another state.
 	Receive func(context.Context, ds.Read) error
 	// CheckLinks fails with labels.ErrPrivate unless mayPublish accepts each private block below root.
 	CheckLinks func(ctx context.Context, root cid.Cid, mayPublish func(cid.Cid) bool) error
 }
 
-// Options of a restore. Both functions are required.
+// Options of a restore. All functions are required.
 type Options struct {
-	Pinned   func(pin.Pin) // is called for each pin that was made
-	Note     func(string)  // is called with each thing that the user should know
-	Key      bool          // replaces the target's key, and the token of its API
-	Settings bool          // replaces its config.toml and the operator's files beside it, and adds banned and allowed peers
+	Pinned func(pin.Pin) // is called for each pin that was made
+	Note   func(string)  // is called with each thing that the user should know
+	// Admit gets the settings of each repo before any of its roots is restored. Its error ends the restore.
+	Admit func(Settings) error
+
+	Key      bool // replaces the target's key, and the token of its API
+	Settings bool // replaces its config.toml and the operator's files beside it, and adds allowed peers
 }
 
 // Restored is the result of Restore. Its fields are those of node.RestoreResult.
@@ -94,6 +99,7 @@ type restore struct {
 	loose           []cid.Cid // blocks of CAR files that belong to no repo
 	named           []cid.Cid // roots in the headers of those files
 	inPlace         bool      // references into files were restored
+	refused         bool      // by Options.Admit
 	broken          error     // ErrArchive, which is returned after the rest is done
 }
 
@@ -104,6 +110,15 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 	}
 
 	r := &restore{Target: t, o: o, store: t.Collector.Store(), linked: new(dag.Set), res: Restored{PinsKnown: true}}
+	res, err := r.run(ctx, paths)
+	if r.refused && len(r.hidden) > 0 { // a tar has its settings after its blocks
+		err = errors.Join(err, r.Collector.RemoveBlocks(ctx, r.hidden, func(cid.Cid) {}))
+	}
+	return res, err
+}
+
+func (r *restore) run(ctx context.Context, paths []string) (Restored, error) {
+	o := r.o
 	r.lease = r.store.Lease()
 	defer r.close()
 	defer r.Labels.Use(labels.Scope{})() // so that no collection drops a label before its block is stored
@@ -123,6 +138,13 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 		return r.res, fmt.Errorf("restoring a key or settings requires exactly one repo or backup, found %d", len(r.repos))
 	}
 
+	// The blocks are still private, so none is served before the settings and lists that restrict it are in place.
+	for _, old := range r.repos {
+		if err := r.restoreSettings(ctx, old); err != nil {
+			return r.res, err
+		}
+	}
+
 	if err := r.flush(ctx); err != nil {
 		return r.res, err
 	}
@@ -134,7 +156,6 @@ func (t Target) Restore(ctx context.Context, paths []string, o Options) (Restore
 	for _, old := range r.repos {
 		old.sameKey = r.hasKeyOf(old)
 		r.res.SameKey = r.res.SameKey && old.sameKey
-		// The blocks are still private, so none is served before the lists that deny it are in place.
 		if err := r.restoreDenylists(old); err != nil {
 			return r.res, fmt.Errorf("denylists: %w", err)
 		}
@@ -201,12 +222,20 @@ func (r *restore) read(ctx context.Context, path string) error {
 	}
 	old := &oldRepo{dir: path, lock: lock}
 	r.repos = append(r.repos, old)
+	if err := r.openState(ctx, old); err != nil {
+		return err
+	}
+	if !r.o.Settings { // a refusal need not wait for the blocks
+		if err := r.admit(ctx, old); err != nil {
+			return err
+		}
+	}
 	for _, file := range segments {
 		if err := r.salvage(ctx, file, &old.blocks); err != nil {
 			return err
 		}
 	}
-	return r.openState(ctx, old)
+	return nil
 }
 
 // carFiles returns the paths of the CAR files in a folder, which may be missing. Unlike fs.Glob, it reports a folder

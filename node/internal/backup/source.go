@@ -34,6 +34,8 @@ type Source struct {
 	Collector *retain.Collector
 	// Denylists are the paths of the node's denylists, in the order in which they apply.
 	Denylists []string
+	// PSK is the key of the node's private network, if it was opened with one.
+	PSK []byte
 	// Format is the latest repo format that the tar's reader knows. Below 3, the state is in badger, and the tar has
 	// only the files that such a reader expects.
 	Format int
@@ -194,6 +196,9 @@ func (r *run) write(ctx context.Context, have []Segment) error {
 		return err
 	}
 	if err := r.writeLooseFiles(); err != nil {
+		return err
+	}
+	if err := r.writePSK(); err != nil {
 		return err
 	}
 	// The receiver takes the file "version" for the end of the stream.

@@ -13,7 +13,7 @@ import (
 // checkRepoFiles fails if a script has left a file in a repo that is neither backed up nor derived. The scripts run
 // every command, so a new kind of file cannot be forgotten by backup.
 func checkRepoFiles(t *testing.T, work string) {
-	scriptsOwn := []string{"own.key", "dotfiles/p2pnode.toml"} // put there by the scripts, as an operator would
+	scriptsOwn := []string{"own.key", "dotfiles/p2pnode.toml", "restored-swarm.key"} // an operator's files, which the scripts put there or restore
 	_ = filepath.WalkDir(work, func(repo string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() || !repodir.Holds(repo) {
 			return nil

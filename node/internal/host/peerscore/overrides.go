@@ -51,6 +51,27 @@ func (b *Book) Ban(ctx context.Context, p peer.ID) error {
 	return nil
 }
 
+// RestoreBans bans the peers that are banned in another node's store, unless the operator has decided on them here.
+func (b *Book) RestoreBans(ctx context.Context, from datastore.Read) error {
+	for e, err := range datastore.QueryIter(ctx, from, query.Query{Prefix: overridesKey.String()}) {
+		if err != nil {
+			return fmt.Errorf("read banned peers: %w", err)
+		}
+		p, err := peer.Decode(datastore.RawKey(e.Key).BaseNamespace())
+		if err != nil || override(e.Value) != banned {
+			continue
+		}
+		decided, err := b.store.Has(ctx, datastore.RawKey(e.Key))
+		if err == nil && !decided {
+			err = b.Ban(ctx, p)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Allow lifts any ban of a peer, and exempts it from bans for faults.
 func (b *Book) Allow(ctx context.Context, p peer.ID) error {
 	if err := b.setOverride(ctx, p, allowed); err != nil {

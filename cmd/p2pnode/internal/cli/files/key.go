@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/pskfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -151,7 +152,7 @@ func (a *app) refuseOtherKey(name string, key []byte) error {
 	if err != nil {
 		return err
 	}
-	_, notPSK := config.DecodePSK(old)
+	_, notPSK := pskfile.Decode(old)
 	_, notRecovery := replica.ParseRecoveryKey(string(textfile.Decode(old)))
 	if notPSK == nil || notRecovery == nil || keyfile.HoldsOther(old, key) {
 		return env.Usage("export the key: %s holds another key; choose another file, or overwrite it with --replace", name)

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/fsio/keyfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/pskfile"
 	"github.com/p2pnode/p2pnode/kubo"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -78,7 +79,7 @@ func (k *kuboImport) newSwarmKey(c *config.Config, mayTake bool) ([]byte, error)
 	if err != nil || file == nil {
 		return nil, err
 	}
-	key, err := config.DecodePSK(file)
+	key, err := pskfile.Decode(file)
 	if err != nil {
 		return nil, &control.Error{Code: control.CodeConfig, Message: "read Kubo's swarm.key: " + err.Error()}
 	}

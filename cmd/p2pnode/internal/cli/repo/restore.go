@@ -25,6 +25,9 @@ func restoreCommand(a *app) *cobra.Command {
 		Long: "Restore from the folder of a backup or repo (even a damaged one), from its tar or tar.gz\n" +
 			"archive, or from CAR files. The command recovers every intact block, pins and shares with their\n" +
 			"names and audiences, the keys of IPNS names, and documents, which merge with the local ones.\n\n" +
+			"A new repo also gets the settings that restrict access, such as psk_file, network and provide. A\n" +
+			"repo that would serve the content more widely refuses. Restored tickets are paused until\n" +
+			"\"p2pnode shares resume\", since they may have been withdrawn after the backup.\n\n" +
 			"If the old roots are unreadable, private pins keep the content; these are neither advertised nor\n" +
 			"served. PATH is never modified. The daemon must be stopped.",
 		Args:        cobra.MinimumNArgs(1),
@@ -38,15 +41,15 @@ func restoreCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return b.Use(func(b *env.Backend) error { return a.restore(cmd.Context(), b.Node, args, o) })
+			return b.Use(func(b *env.Backend) error { return a.restore(cmd.Context(), b, args, o) })
 		},
 	}
 	cmd.Flags().BoolVar(&o.Key, "key", false, "also restore the API's token and the private key, and with it the peer ID and document roles; not if the old device is lost")
-	cmd.Flags().BoolVar(&o.Settings, "settings", false, "also restore config.toml, your files beside it, and the lists of banned and allowed peers")
+	cmd.Flags().BoolVar(&o.Settings, "settings", false, "restore all of config.toml, your files beside it, and the list of allowed peers")
 	return cmd
 }
 
-func (a *app) restore(ctx context.Context, n *node.Node, paths []string, o node.RestoreOptions) error {
+func (a *app) restore(ctx context.Context, b *env.Backend, paths []string, o node.RestoreOptions) error {
 	if i := slices.Index(paths, "-"); i >= 0 {
 		paths[i] = "/dev/stdin"
 	}
@@ -55,13 +58,19 @@ func (a *app) restore(ctx context.Context, n *node.Node, paths []string, o node.
 		_ = a.PrintPin(control.Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Private: p.Private}) // printing the result reports a broken output
 	}
 
+	settings := adoption{app: a, dir: b.Repo, replaces: o.Settings, isNew: holdsNothing(ctx, b)}
+	o.Adopt = settings.adopt
+
 	// A damaged archive still yields a partial result, which is reported before the error.
-	r, err := n.Restore(ctx, paths, o)
+	r, err := b.Node.Restore(ctx, paths, o)
 	if err != nil && !errors.Is(err, node.ErrArchiveDamaged) {
 		return err
 	}
 	if err == nil && r.Skipped > 0 {
 		err = &control.Error{Code: control.CodePartial, Message: "some documents or roots were not restored", Hint: "keep the old folder or archive"}
+	}
+	if err == nil && settings.incomplete != nil {
+		err = settings.incomplete
 	}
 	if err != nil {
 		a.noteRestored(r, o)
@@ -83,6 +92,10 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 		a.Note("restored %s of IPNS names", env.Count(r.Keys, "key"))
 	}
 
+	if r.Paused > 0 {
+		a.Warn("the tickets of %s are paused, since a backup cannot know of later withdrawals; list them with p2pnode shares ls, "+
+			"end the withdrawn ones with p2pnode shares rm NAME, and then run p2pnode shares resume --all", env.Count(r.Paused, "share"))
+	}
 	if !r.PinsKnown {
 		a.Note("the old pin list is incomplete, so every root found is pinned as \"restored\"; to remove an unwanted one: p2pnode pin rm CID")
 	}
@@ -108,7 +121,7 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 			"or from a whole workspace: p2pnode workspace recover NAME --key-file FILE", remedy)
 	}
 	if !o.Settings {
-		a.Note("not restored: settings (use --settings), with any remembered folders")
+		a.Note("not restored: the settings that do not restrict access (use --settings), with any remembered folders")
 		return
 	}
 

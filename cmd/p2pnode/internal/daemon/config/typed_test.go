@@ -110,7 +110,7 @@ func TestPSKFileIsFound(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if o, err := c.NodeOptions(repo, nil); err != nil || o.PSK[pskSize-1] != last {
+		if o, err := c.NodeOptions(repo, nil); err != nil || o.PSK[len(o.PSK)-1] != last {
 			t.Errorf("%s: key %x, %v", what, o.PSK, err)
 		}
 	}

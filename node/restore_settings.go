@@ -1,0 +1,87 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+
+	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/node/internal/backup"
+)
+
+// ErrSettings means that Restore has refused content, since this node might serve it to more peers than its repo did.
+var ErrSettings = backup.ErrSettings
+
+// SavedSettings are the settings that restricted access to a repo which is being restored.
+type SavedSettings struct {
+	// Dir holds its config.toml, if it had one, until RestoreOptions.Adopt returns.
+	Dir string
+	// SameKey means that this repo has its private key.
+	SameKey bool
+	// Network and NoProvide are those of Options, as far as config.toml has set them.
+	Network   string
+	NoProvide bool
+	// Private means that it was in a private network, by config.toml or by Options.PSK.
+	Private bool
+	// PSKFile is the setting psk_file, or "".
+	PSKFile string
+	// PSK is the key of that network. It is nil if neither the backup nor this machine has it.
+	PSK []byte
+	// PSKSum identifies the key for Fits. It is nil if the key is unknown.
+	PSKSum []byte
+}
+
+// Fits reports whether a node with that Options.PSK is in the saved repo's private network, as far as that is known.
+func (s SavedSettings) Fits(psk []byte) bool {
+	return !s.Private || (len(psk) > 0 && s.fitsSum(backup.SumPSK(psk)))
+}
+
+func (s SavedSettings) fitsSum(sum []byte) bool {
+	return sum != nil && (s.PSKSum == nil || bytes.Equal(sum, s.PSKSum))
+}
+
+// confinement holds the options that limit who gets a node's public content. An offline node has them too.
+type confinement struct {
+	psk       []byte
+	noProvide bool
+}
+
+// recordConfinement notes the node's private network in its state, and so in its backups. Only an online node can leave one.
+func (n *Node) recordConfinement(ctx context.Context, o Options) {
+	n.confinement = confinement{o.PSK, o.NoProvide}
+	if !n.takesWrites() || (o.Offline && len(o.PSK) == 0) {
+		return
+	}
+	if err := backup.RecordPSK(ctx, n.state, o.PSK); err != nil && ctx.Err() == nil {
+		n.log.Warn("cannot record the private network for backups; the next start tries again", "err", err)
+	}
+}
+
+// checkSettings refuses a repo whose content this node would serve or announce more widely. If the settings were
+// replaced, an offline node need not have the options that config.toml sets.
+func (n *Node) checkSettings(ctx context.Context, saved backup.Settings, replaced bool) error {
+	s := SavedSettings(saved)
+	inFile := replaced && n.host == nil
+
+	fits := s.Fits(n.confinement.psk) || (inFile && s.PSKFile != "")
+	if !fits && len(n.confinement.psk) == 0 && n.host == nil {
+		last, err := backup.RecordedPSK(ctx, n.state)
+		if err != nil {
+			return err
+		}
+		fits = s.fitsSum(last)
+	}
+
+	isNamed := s.Network != "" && s.Network != DefaultNetwork && s.Network != dht.NetworkPublic
+	switch {
+	case !fits:
+		return fmt.Errorf("%w: the content is of a private network; open the node with its key as Options.PSK", ErrSettings)
+	case inFile:
+		return nil
+	case isNamed && s.Network != n.network:
+		return fmt.Errorf("%w: the content is of the network %q; open the node with that Options.Network", ErrSettings, s.Network)
+	case s.NoProvide && !n.confinement.noProvide:
+		return fmt.Errorf("%w: the content was not announced; open the node with Options.NoProvide", ErrSettings)
+	}
+	return nil
+}
