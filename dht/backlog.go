@@ -9,7 +9,6 @@ import (
 
 	"github.com/multiformats/go-multihash"
 
-	"github.com/p2pnode/p2pnode/dht/keyspace"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
@@ -95,7 +94,7 @@ func (d *DHT) provideFresh(ctx context.Context, c *core) {
 					return
 				}
 				h := d.fresh.take()
-				if h != nil && d.provideSorted(ctx, c, []item{{h, keyspace.Of(h)}}) == 0 {
+				if h != nil && d.provideSorted(ctx, c, []item{d.itemOf(ctx, h)}) == 0 {
 					notify.Send(d.fresh.backlog)
 				}
 			}
@@ -133,7 +132,7 @@ func (d *DHT) provideBacklog(ctx context.Context, c *core) {
 		if len(hashes) == 0 {
 			continue
 		}
-		done := d.provideAll(ctx, c, sortedItems(hashes))
+		done := d.provideAll(ctx, c, d.sortedItems(ctx, hashes))
 
 		// The backlog is empty if a page that was not full has succeeded entirely. Otherwise another pass follows: at
 		// once after some progress, and after a backoff without any.

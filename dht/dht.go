@@ -19,6 +19,7 @@
 // Provide writes CIDs to a journal on disk (journal.go). Workers publish the pending entries (backlog.go), with one
 // lookup for each run of neighbouring keys (provide.go). The sweep renews them in the same way, region by
 // region, once per interval (sweep.go). Behind a home router, background dials are paced (dial_pacing.go).
+// Among strangers, records go under blinded keys (blind.go).
 //
 // Invariant: once Provide returns nil, the CIDs are durably in the journal and are reprovided until Unprovide.
 // Every queue can be rebuilt from the journal.
@@ -107,6 +108,9 @@ type Options struct {
 	Bootstrap []peer.AddrInfo
 	// NoServer keeps the node a client even when it is reachable: it answers no requests.
 	NoServer bool
+	// Blinding publishes provider records under a hash of their multihash, where FindContent finds them. nil means
+	// the multihash itself, as the kad-dht specification has it.
+	Blinding *Blinding
 	// Store holds the journal, other peers' records, the routing table and the address book. Its
 	// Sync must make writes durable. nil means memory.
 	Store ds.Batching

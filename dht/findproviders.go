@@ -23,13 +23,25 @@ import (
 // yielded without any only if none is found. An error comes last: [ErrNoPeers] or the
 // context's.
 func (d *DHT) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
+	return d.search(ctx, c, (*DHT).plainProviders)
+}
+
+// A providerLookup passes on the providers of a CID in one DHT, one at a time and with repetitions.
+type providerLookup func(d *DHT, ctx context.Context, k *core, c cid.Cid, found func(peer.AddrInfo))
+
+func (d *DHT) plainProviders(ctx context.Context, k *core, c cid.Cid, found func(peer.AddrInfo)) {
+	d.providers(ctx, k, c.Hash(), found)
+}
+
+// search yields each provider that a lookup finds in any DHT once.
+func (d *DHT) search(ctx context.Context, c cid.Cid, providers providerLookup) iter.Seq2[peer.AddrInfo, error] {
 	return func(yield func(peer.AddrInfo, error) bool) {
 		lookup, cancel := context.WithCancel(ctx)
 		found := make(chan peer.AddrInfo)
 		var err error
 		go func() {
 			defer close(found)
-			err = d.findProvidersInAll(lookup, c, found)
+			err = d.findProvidersInAll(lookup, c, providers, found)
 		}()
 		defer func() {
 			cancel()
@@ -55,12 +67,12 @@ func (d *DHT) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrI
 }
 
 // findProvidersInAll searches the public and the LAN DHT at once. It fails if all searches do.
-func (d *DHT) findProvidersInAll(ctx context.Context, c cid.Cid, found chan<- peer.AddrInfo) error {
+func (d *DHT) findProvidersInAll(ctx context.Context, c cid.Cid, providers providerLookup, found chan<- peer.AddrInfo) error {
 	searched := d.searched(ctx)
 	errs := make([]error, len(searched))
 	var searches sync.WaitGroup
 	for i, d := range searched {
-		searches.Go(func() { errs[i] = d.findProviders(ctx, c, found) })
+		searches.Go(func() { errs[i] = d.findProviders(ctx, c, providers, found) })
 	}
 	searches.Wait()
 	if slices.Contains(errs, nil) {
@@ -71,14 +83,14 @@ func (d *DHT) findProvidersInAll(ctx context.Context, c cid.Cid, found chan<- pe
 
 // findProviders sends providers to found until the lookup and the lookups for
 // missing addresses are over.
-func (d *DHT) findProviders(ctx context.Context, c cid.Cid, found chan<- peer.AddrInfo) error {
+func (d *DHT) findProviders(ctx context.Context, c cid.Cid, providers providerLookup, found chan<- peer.AddrInfo) error {
 	if !c.Defined() {
 		return errors.New("undefined CID")
 	}
 	return d.admit(ctx, func(ctx context.Context, k *core) error {
 		alone := k.RoutingTable().Size() == 0
 		feed := d.newProviderFeed(k, found)
-		d.providers(ctx, k, c.Hash(), func(p peer.AddrInfo) {
+		providers(d, ctx, k, c, func(p peer.AddrInfo) {
 			if p.ID != d.host.ID() {
 				alone = false
 				feed.add(ctx, p)

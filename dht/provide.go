@@ -1,6 +1,7 @@
 package dht
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -98,15 +99,23 @@ func hashesOf(cids []cid.Cid) []multihash.Multihash {
 
 // item is a multihash with its place in the key space.
 type item struct {
-	hash multihash.Multihash
-	key  keyspace.Key
+	hash multihash.Multihash // as in the journal
+	name multihash.Multihash // the key of its record; see publishedAs
+	key  keyspace.Key        // of name
 }
 
+func (d *DHT) itemOf(ctx context.Context, h multihash.Multihash) item {
+	name := d.publishedAs(ctx, h)
+	return item{h, name, keyspace.Of(name)}
+}
+
+func (it item) isBlinded() bool { return !bytes.Equal(it.name, it.hash) }
+
 // sortedItems sorts hashes by key, so that one lookup serves many neighbours.
-func sortedItems(hashes []multihash.Multihash) []item {
+func (d *DHT) sortedItems(ctx context.Context, hashes []multihash.Multihash) []item {
 	items := make([]item, len(hashes))
 	for i, h := range hashes {
-		items[i] = item{h, keyspace.Of(h)}
+		items[i] = d.itemOf(ctx, h)
 	}
 	slices.SortFunc(items, func(a, b item) int { return keyspace.Compare(a.key, b.key) })
 	return items
@@ -153,8 +162,13 @@ func (d *DHT) provideSorted(ctx context.Context, c *core, items []item) (done in
 // necessary. It returns how many items it has tried, and the ones that enough peers have confirmed.
 func (d *DHT) provideBatch(ctx context.Context, c *core, near *recipients, items []item) (tried int, sent []entry, err error) {
 	// The node stores its own records too, for the peers that ask it directly. The first does not wait for the lookup.
+	// A peer that asks by the multihash of a blinded record knows it already.
 	store := func(it item) error {
-		return c.ProviderStore().AddProvider(ctx, it.hash, peer.AddrInfo{ID: d.host.ID()})
+		self := peer.AddrInfo{ID: d.host.ID()}
+		if err := c.ProviderStore().AddProvider(ctx, it.name, self); err != nil || !it.isBlinded() {
+			return err
+		}
+		return c.ProviderStore().AddProvider(ctx, it.hash, self)
 	}
 	if err := store(items[0]); err != nil {
 		return 1, nil, err
@@ -173,6 +187,7 @@ func (d *DHT) provideBatch(ctx context.Context, c *core, near *recipients, items
 		d.crowded.note(it.hash, near.crowded != nil)
 	}
 	sent, err = d.send(ctx, c, near, items[:tried])
+	d.confide(ctx, c, near, items[:tried])
 	return tried, sent, err
 }
 

@@ -28,7 +28,7 @@ func (d *DHT) findRecipients(ctx context.Context, c *core, items []item) (recipi
 	defer cancel()
 
 	it := items[0]
-	w := d.newSearch(c, findNode(it.hash))
+	w := d.newSearch(c, findNode(it.name))
 	var served []peer.ID
 	// A node that has just started may get its first address during the walk.
 	if records, err := d.providerRecords(c, items[:1]); err == nil && len(items) == 1 {
@@ -46,7 +46,7 @@ func (d *DHT) findRecipients(ctx context.Context, c *core, items []item) (recipi
 	peers := slices.Clip(reached[:min(len(reached), replicas)])
 	others := reached[len(peers):]
 	d.pacer.rememberAddrs(ctx, reached)
-	peers, crowded := d.widen(ctx, c, it.hash, peers)
+	peers, crowded := d.widen(ctx, c, it.name, peers)
 	if crowded != nil && ctx.Err() != nil {
 		return recipients{}, ctx.Err()
 	}
@@ -105,7 +105,7 @@ func (d *DHT) providerRecords(c *core, items []item) ([]*pb.Message, error) {
 	provider := pb.RawPeerInfosToPBPeers([]peer.AddrInfo{self})
 	records := make([]*pb.Message, len(items))
 	for i, it := range items {
-		records[i] = pb.NewMessage(pb.Message_ADD_PROVIDER, it.hash, 0)
+		records[i] = pb.NewMessage(pb.Message_ADD_PROVIDER, it.name, 0)
 		records[i].ProviderPeers = provider
 	}
 	return records, nil

@@ -56,7 +56,7 @@ type sweeper struct {
 func (d *DHT) sweep(ctx context.Context, c *core) {
 	s := sweeper{dht: d, core: c, interval: d.o.ReprovideInterval}
 	var err error
-	s.joined, err = d.journal.joinNetwork(ctx, d.network, d.created)
+	s.joined, err = d.journal.joinNetwork(ctx, d.recordSpace(), d.created)
 	if err != nil && ctx.Err() == nil {
 		d.log.Warn("note the network in the provider journal", "error", err)
 	}
@@ -203,7 +203,7 @@ func (s *sweeper) renew(ctx context.Context, tree subtree, turn time.Time) bool 
 		return true
 	}
 
-	items := sortedItems(due)
+	items := d.sortedItems(ctx, due)
 	first := rand.IntN(len(items)) // a worker gives up after a few failures, so each attempt starts elsewhere
 	items = slices.Concat(items[first:], items[:first])
 

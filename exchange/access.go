@@ -62,7 +62,7 @@ func (s *Session) Avoid(avoids func(peer.ID) bool) {
 func (s *Session) askOnly(audience string, e swap.Restrict) {
 	s.x.post(context.Background(), func(ctx context.Context, d *driver) {
 		if s.x.sessionOpen(s.id) { // otherwise nothing would free the state
-			d.restrictions[s.id] = swarm.Restrict{ID: s.id, May: e.May, Audience: audience}
+			d.restrictions[s.id] = swarm.Restrict{ID: s.id, May: e.May, Audience: audience, Public: e.Public}
 			d.stepSwarm(ctx, d.restrictions[s.id])
 			d.stepSwap(ctx, e)
 		}

@@ -73,10 +73,12 @@ type driver struct {
 func newDriver(x *Exchange) *driver {
 	pace, appetite := new(flow.Pace), new(flow.Appetite)
 	uploads := upload.New(upload.Options{Pace: pace, WritingSizeMax: x.o.ServingSizeMax})
-	swarms := swarm.New(swarm.Options{Seed: x.newSeed(), Uploads: uploads, Appetite: appetite, MayServe: x.o.MayServe, Outsider: x.o.Outsider, Path: x.path})
+	swarms := swarm.New(swarm.Options{
+		Seed: x.newSeed(), Uploads: uploads, Appetite: appetite, MayServe: x.o.MayServe, Outsider: x.o.Outsider, Clearance: x.clearance(), Path: x.path,
+	})
 	swaps := swap.New(swap.Options{
 		Seed: x.newSeed(), Search: x.o.Finder != nil, Uploads: uploads, Shared: swarms.Shared, Appetite: appetite, MayServe: x.o.MayServe,
-		Outsider: x.o.Outsider, Covers: swarms.Covers, Path: x.path,
+		Outsider: x.o.Outsider, Clearance: x.clearance(), Covers: swarms.Covers, Path: x.path,
 	})
 	return &driver{
 		x:            x,
@@ -192,6 +194,7 @@ func (d *driver) handle(ctx context.Context, in any) {
 	case swap.Received:
 		// A bitswap message may also answer an inquiry, show that a member has a root, or bring leaves that the swarm
 		// machine has requested. Swap gets the rest.
+		d.hearWants(in)
 		d.answerInquiries(ctx, in)
 		d.noteRootProvider(ctx, in)
 		d.stepSwap(ctx, d.takeBitswapLeaves(ctx, in))
@@ -227,7 +230,7 @@ func (d *driver) handle(ctx context.Context, in any) {
 		if d.x.sessionOpen(in.ID) { // otherwise no CloseSession would end the fetch
 			d.orders[in.ID] = in.Order
 			restriction := d.restrictions[in.ID]
-			in.May, in.Audience = restriction.May, restriction.Audience
+			in.May, in.Audience, in.Public = restriction.May, restriction.Audience, restriction.Public
 			d.stepSwap(ctx, swap.Begin{Session: in.ID, Root: in.Root})
 			d.stepSwarm(ctx, in)
 		}

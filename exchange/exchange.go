@@ -36,7 +36,7 @@
 //  6. Arriving messages are decoded under limits (inbound.go, frames.go) and hashed (hash.go). Waiting Gets return
 //     at once, while a bounded queue of writes stores the blocks (save.go).
 //
-// access.go and deny.go restrict which blocks are named to a peer, served and stored.
+// access.go, screen.go and deny.go restrict which blocks are named to a peer, served and stored.
 //
 // # Terms
 //
@@ -103,6 +103,9 @@ type Options struct {
 	// Outsider reports whether to hide unrestricted sessions from a peer. It must be safe for
 	// concurrent use and not block; call Reconsider when its answers change. Default: always false.
 	Outsider func(peer.ID) bool
+	// Screen keeps the CIDs of sessions without Restrict from the peers that it does not clear. It does not cover Ask,
+	// Offer and the Finder. Default: all peers but outsiders may learn them.
+	Screen Screen
 	// Secret reports whether only restricted sessions may follow a block's links. Below a root that
 	// is not secret, such a node counts as missing until a peer sends it. It must not block.
 	// Default: always false.

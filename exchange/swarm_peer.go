@@ -123,7 +123,10 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 		d.skipLeaves(channelID{p, f.Channel}, f.Ranges)
 	case frame.End:
 		d.x.closeChannel(channelID{p, f.Channel})
-	case frame.Open, frame.Have:
+	case frame.Open:
+		d.hearOpen(p, f)
+		d.ping(ctx, m)
+	case frame.Have:
 		d.ping(ctx, m)
 	}
 	d.stepSwarm(ctx, swarm.Frames{Peer: p, Frames: []frame.Frame{f}})

@@ -155,5 +155,5 @@ func (d doctorTickets) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.
 }
 
 func (d doctorTickets) Introduce(ctx context.Context, p peer.ID, root cid.Cid) error {
-	return d.n.holders.Introduce(ctx, p, root)
+	return d.n.introduce(ctx, p, root)
 }

@@ -39,14 +39,21 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 		x.Paths = n.multipath
 		x.LossyPaths = n.multipath.Lossy()
 	}
+	if n.neighbours != nil {
+		x.Screen = n.neighbours
+	}
 	if o.NoSwarm {
 		x.Links = nil
 	}
 
 	n.exchange = exchange.New(n.host, x)
-	router := internet.Router{DHT: n.dht, Side: n.internet}
-	detach := n.holders.Attach(holders.Network{Host: n.host, Router: router, Exchange: n.exchange, Internet: n.internet, Paused: n.gate.Paused})
+	router := internet.Router{DHT: n.dht, Side: n.internet, IsKey: n.holders.IsKey}
+	detach := n.holders.Attach(holders.Network{Host: n.host, Router: router, Exchange: n.exchange, Internet: n.internet, Paused: n.gate.Paused,
+		Neighbours: n.neighbours})
 	n.closers = append(n.closers, func() error { detach(); return nil })
+	if n.neighbours != nil {
+		n.closers = append(n.closers, n.neighbours.Attach())
+	}
 	n.serveEndings()
 	n.background("exchange", n.exchange.Run)
 	return nil
@@ -57,5 +64,6 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 func (n *Node) inheritingLinks(b block.Block) ([]cid.Cid, error) {
 	cids, err := links(b)
 	n.access.Inherit(context.Background(), b.Cid(), cids)
+	n.neighbours.Read(b)
 	return cids, err
 }

@@ -24,6 +24,7 @@ const fileProblemsMax = 1000
 // openFiles puts the references into users' files on top of the blocks that are stored by value.
 func (n *Node) openFiles(ctx context.Context, copies blockstore.Store) (err error) {
 	n.files, err = inplace.Open(ctx, inplace.Options{Copies: copies, State: n.state, Indexes: n.indexes, Logger: n.log,
+		Stored: func(c cid.Cid) { n.neighbours.Stored(c) },
 		BeforeSave: func(ctx context.Context) error {
 			if n.readOnly {
 				return ErrReadOnly

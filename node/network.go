@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/conntrim"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
 	"github.com/p2pnode/p2pnode/node/internal/host/internet"
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
@@ -52,6 +53,7 @@ type networking struct {
 	relayKey     cid.Cid               // by which peers find this node as a relay; undefined if it is none
 	relayService *relayservice.Service // nil if it is no relay
 	exchange     *exchange.Exchange
+	neighbours   *neighbours.Screen // nil in a network with a name or a key
 	dht          *dht.DHT
 	delegated    *delegated.Client // nil without routers and HTTP retrieval
 	gossip       *gossip.Gossip
@@ -85,7 +87,7 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 		paths = multipath.New(n.log, frame.Protocol, frame.Protocol2)
 	}
 	h, err := p2phost.New(key, n.scores, n.relays, p2phost.Options{
-		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.Bootstrap, PSK: o.PSK,
+		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.waysIn(), PSK: o.PSK,
 		NoNATTraversal: o.NoNATTraversal, Relay: o.Relay, PortMapping: o.PortMapping, Libp2p: o.Libp2p, Logger: o.Logger, Gater: n.border.Gater,
 		Hidden: hidden, Refused: n.refused, Multipath: paths, NoBrowsers: o.NoBrowsers, CertClock: certClock, Pause: n.gate,
 		Watermarks: p2phost.Watermarks{Low: o.ConnectionsLow, High: o.ConnectionsHigh},
@@ -122,9 +124,13 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	n.id = n.host.ID()
 
 	// Naming a peer exempts it from bans for faults. That goes for the node itself and its bootstrap peers.
-	bootstrap, err := p2phost.ParseAddrs(o.Bootstrap)
+	named, err := p2phost.ParseAddrs(o.Bootstrap)
 	if err != nil {
 		return fmt.Errorf("read bootstrap: %w", err)
+	}
+	bootstrap, err := p2phost.ParseAddrs(o.waysIn())
+	if err != nil {
+		return fmt.Errorf("read Options.Contacts: %w", err)
 	}
 	n.scores.Name(n.id)
 	n.bootstrap = bootstrap
@@ -137,6 +143,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		Network:   o.Network,
 		Bootstrap: bootstrap,
 		NoServer:  o.NoDHTServer,
+		Blinding:  n.openNeighbours(named),
 		Store:     n.state,
 		Refuse:    n.scores.Banned,
 		OnFault:   n.scores.Report,

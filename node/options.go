@@ -54,6 +54,10 @@ type Options struct {
 	// Bootstrap holds the multiaddrs, with /p2p/ID, of bootstrap peers.
 	Bootstrap []string
 
+	// Contacts are bootstrap peers that the owner has not chosen, such as those in a ticket. In DefaultNetwork they learn
+	// no CID, like any peer that Bootstrap, Peering and [Node.Connect] do not name.
+	Contacts []string
+
 	// Peering holds the multiaddrs, with /p2p/ID, of peers to stay connected to: see [Node.AddPeering]. The node's own
 	// ID is skipped, so that a group of nodes can share one list.
 	Peering []string
@@ -203,12 +207,15 @@ type Options struct {
 	TracePeers []string
 }
 
+// waysIn returns the addresses of all peers through which the node joins its network.
+func (o Options) waysIn() []string { return slices.Concat(o.Bootstrap, o.Contacts) }
+
 // withDefaults also copies the slices, which the caller may reuse or wipe after Open.
 func (o Options) withDefaults() Options {
 	o.Listen, o.Bootstrap, o.Announce = slices.Clone(o.Listen), slices.Clone(o.Bootstrap), slices.Clone(o.Announce)
 	o.PSK, o.Libp2p, o.TracePeers = slices.Clone(o.PSK), slices.Clone(o.Libp2p), slices.Clone(o.TracePeers)
 	o.Denylists, o.ProviderSubnets = slices.Clone(o.Denylists), slices.Clone(o.ProviderSubnets)
-	o.AddrFilters = slices.Clone(o.AddrFilters)
+	o.AddrFilters, o.Contacts = slices.Clone(o.AddrFilters), slices.Clone(o.Contacts)
 	if o.Network == "" {
 		o.Network = DefaultNetwork
 	}

@@ -40,7 +40,8 @@ func (n *Node) AddPeering(addrs []string) error {
 	return opError("add peering", err)
 }
 
-// RemovePeering undoes AddPeering for a peer, if it was added. The peer stays connected for now, and trusted until Close.
+// RemovePeering undoes AddPeering for a peer, if it was added. The peer stays connected for now, and faults do
+// not ban it until Close.
 func (n *Node) RemovePeering(p peer.ID) error {
 	err := n.checkPeering()
 	if err == nil {
@@ -81,7 +82,11 @@ func (n *Node) Peering() []PeeringInfo {
 // openPeering makes the set of peers to stay connected to; nothing runs yet.
 func (n *Node) openPeering(addrs []string) error {
 	router := publicRouter{node: n, routers: n.routers()}
-	n.peering = peering.New(peering.Options{Host: n.host, Admit: n.trust, Prefer: n.exchange.Prefer, Find: router.FindPeer, Logger: n.log})
+	prefer := func(p peer.ID, peered bool) {
+		n.neighbours.SetPeered(p, peered)
+		n.exchange.Prefer(p, peered)
+	}
+	n.peering = peering.New(peering.Options{Host: n.host, Admit: n.trust, Prefer: prefer, Find: router.FindPeer, Logger: n.log})
 	n.background("peering", func(ctx context.Context) error { n.peering.Run(ctx); return nil })
 	return n.AddPeering(addrs)
 }

@@ -59,8 +59,8 @@ func (n *Node) Addrs() []string {
 }
 
 // Connect connects to the peer at addr, a multiaddr with /p2p/ID. The peer is then trusted until Close: faults do not
-// ban it. The error is ErrBanned if BanPeer banned it. A /dnsaddr/NAME needs no ID: the peers that its records name are
-// all dialled, and one must answer.
+// ban it, and it may learn the CIDs that this node provides and fetches. The error is ErrBanned if BanPeer banned it. A
+// /dnsaddr/NAME needs no ID: the peers that its records name are all dialled, and one must answer.
 func (n *Node) Connect(ctx context.Context, addr string) error {
 	return n.admit(ctx, "connect to "+addr, func(ctx context.Context) error {
 		if n.host == nil || n.gate.Paused() {
@@ -87,6 +87,7 @@ func (n *Node) Connect(ctx context.Context, addr string) error {
 // connectNamed connects to a peer that the operator has named by addr.
 func (n *Node) connectNamed(ctx context.Context, addr string, ai peer.AddrInfo) error {
 	n.trust(ai.ID)
+	n.neighbours.Name(ai.ID)
 	if n.scores.Banned(ai.ID) {
 		return fmt.Errorf("connect to %s: %w", addr, ErrBanned)
 	}
@@ -227,7 +228,8 @@ func (n *Node) Provide(ctx context.Context, c cid.Cid) error {
 }
 
 // Offer notifies a connected peer that it may fetch the DAG below c; the peer decides whether to do so. Private
-// content is offered only to a peer that proves its ticket; otherwise the error is ErrPrivate.
+// content is offered only to a peer that proves its ticket; otherwise the error is ErrPrivate. In DefaultNetwork, other
+// content is offered only to a peer that this node names, as by Connect, or that knows c already.
 func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) error {
 	return n.admit(ctx, "offer "+c.String(), func(ctx context.Context) error {
 		if n.exchange == nil {
@@ -235,7 +237,7 @@ func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) error {
 		}
 		link, err := unixfs.Resolve(ctx, n.Local(), unixfs.Path{Root: c})
 		if err == nil {
-			err = n.holders.Introduce(ctx, to, c)
+			err = n.introduce(ctx, to, c)
 		}
 		if err != nil {
 			return fmt.Errorf("offer %s: %w", c, err)

@@ -127,7 +127,7 @@ func (n *Node) has(ctx context.Context, c cid.Cid) (bool, error) {
 	if !errors.Is(err, block.ErrNotFound) {
 		return err == nil && !n.noProvide && !n.access.Private(ctx, c) && !n.denylists.Denies(c), err
 	}
-	if n.relayKey.Defined() && bytes.Equal(c.Hash(), n.relayKey.Hash()) {
+	if n.isRelayKey(c) {
 		return true, nil
 	}
 	if ticketed, err := n.holders.Advertises(ctx, c); ticketed || err != nil {
@@ -137,4 +137,8 @@ func (n *Node) has(ctx context.Context, c cid.Cid) (bool, error) {
 		return false, nil
 	}
 	return n.gossip.Advertises(ctx, c)
+}
+
+func (n *Node) isRelayKey(c cid.Cid) bool {
+	return n.relayKey.Defined() && bytes.Equal(c.Hash(), n.relayKey.Hash())
 }

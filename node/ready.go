@@ -27,7 +27,7 @@ func (n *Node) Ready() error {
 // servesAlone reports whether the node is a relay that needs no other DHT server. Peers behind NAT are DHT
 // clients, and so in no routing table.
 func (n *Node) servesAlone() bool {
-	return n.relayService != nil && (!n.joins || n.relayService.Stats().Reservations > 0)
+	return n.relayService != nil && (len(n.bootstrap) == 0 || n.relayService.Stats().Reservations > 0)
 }
 
 // writable returns nil if the repo takes new blocks.

@@ -70,9 +70,21 @@ func (r publicRouter) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[pe
 	}
 	searches := []delegated.Search{func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] { return r.providers.FindProviders(ctx, c) }}
 	for _, router := range r.routers {
-		searches = append(searches, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] { return router.FindProviders(ctx, c) })
+		searches = append(searches, func(ctx context.Context) iter.Seq2[peer.AddrInfo, error] { return r.providersAt(ctx, router, c) })
 	}
 	return delegated.Merge(ctx, searches...)
+}
+
+// providersAt searches one router. The owner has chosen it to learn CIDs, so its word that a peer knows c counts.
+func (r publicRouter) providersAt(ctx context.Context, router *delegated.Router, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
+	return func(yield func(peer.AddrInfo, error) bool) {
+		router.FindProviders(ctx, c)(func(p peer.AddrInfo, err error) bool {
+			if err == nil {
+				r.node.neighbours.Heard(p.ID, c)
+			}
+			return yield(p, err)
+		})
+	}
 }
 
 func (r publicRouter) FindPeer(ctx context.Context, id peer.ID) iter.Seq2[peer.AddrInfo, error] {

@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
@@ -34,6 +35,7 @@ type Session struct {
 	holders *holders.Holders
 	denied  *denylist.Lists
 	network *holders.Reader          // nil when offline
+	screen  *neighbours.Screen       // may be nil
 	public  bool                     // see Node.Public
 	owners  bool                     // its errors go to the owner although it is public, and may name files
 	dag     atomic.Pointer[dagFetch] // to be fetched as such once a block is missing
@@ -63,7 +65,7 @@ func (n *Node) newSession(ctx context.Context, public bool) *Session {
 		if s.trace != nil {
 			observe = s.trace.Received
 		}
-		s.network = n.holders.NewReader(ctx, s.public, observe)
+		s.network, s.screen = n.holders.NewReader(ctx, s.public, observe), n.neighbours
 	}
 	return s
 }
@@ -113,6 +115,7 @@ func (s *Session) get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (_ blo
 	// Even a stored node is shown to the network's reader, because its links inherit its route.
 	if err == nil && c.Type() != cid.Raw {
 		s.network.Read(ctx, b)
+		s.screen.Read(b)
 	}
 	return b, err
 }

@@ -150,6 +150,9 @@ func (n *Node) receive(ctx context.Context, t ticket.Ticket) error {
 	n.relays.Name(t.Peer.ID)
 	n.routes.Learn(t.Peer)
 	n.meetIssuer(t.Peer, t.Internet)
+	if !t.Proof {
+		n.neighbours.Heard(t.Peer.ID, t.Root) // the ticket's author knows the root, and says that its issuer does
+	}
 	return n.holders.Receive(ctx, t)
 }
 

@@ -4,11 +4,13 @@ import (
 	"slices"
 
 	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 )
 
 // This file applies permissions: which peers may be asked for a block, and which may be served one.
 
-// permits reports whether the session may name its blocks to the peer.
+// permits reports whether the session may name its blocks to the peer. Unless it is secret, each needs a clearance too.
 func (s *session) permits(r *remote) bool {
 	if s.may == nil {
 		return !r.outsider
@@ -20,7 +22,51 @@ func (m *Machine) isOutsider(r *remote) bool { return m.o.Outsider != nil && m.o
 
 // permits reports whether any session of the want may name it to the peer.
 func (w *want) permits(r *remote) bool {
-	return slices.ContainsFunc(w.sessions, func(s *session) bool { return s.permits(r) })
+	return slices.ContainsFunc(w.sessions, func(s *session) bool { return s.permits(r) && s.clearance(r, w.cid).Allows() })
+}
+
+// clearance returns the session's clearance to name a block to a peer that it permits.
+func (s *session) clearance(r *remote, c cid.Cid) machine.Clearance {
+	if s.secret || r.screen == nil {
+		return machine.Trusted
+	}
+	return r.screen(r.id, c)
+}
+
+// screened counts the peers that a session of the want would ask, and that have a certain clearance.
+func (m *Machine) screened(w *want, c machine.Clearance) (n int) {
+	if m.o.Clearance == nil {
+		return 0
+	}
+	for _, r := range m.order {
+		if slices.ContainsFunc(w.sessions, func(s *session) bool { return s.permits(r) && s.clearance(r, w.cid) == c }) {
+			n++
+		}
+	}
+	return n
+}
+
+// askCleared asks peers at once for the blocks that are being searched, as far as they have been cleared for them.
+func (m *Machine) askCleared(peers []*remote) {
+	for _, r := range peers {
+		m.introduce(r)
+		m.touchSessions(r)
+	}
+
+	var searching []*want
+	for _, w := range m.wants {
+		if w.state() == wantSearching {
+			searching = append(searching, w)
+		}
+	}
+	slices.SortFunc(searching, byAge)
+	for _, w := range searching {
+		isNew := func(r *remote) bool { return w.ask(r) == nil && w.permits(r) }
+		if w.search != nil && slices.ContainsFunc(peers, isNew) {
+			w.search.roundEnd = m.now
+			m.advanceSearch(w)
+		}
+	}
 }
 
 // wantFrom returns the want for a block that the peer has mentioned, or nil if the peer must not
@@ -47,8 +93,10 @@ func (m *Machine) restrict(e Restrict) {
 
 func (m *Machine) reconsider(e Reconsider) {
 	restricted := slices.DeleteFunc(m.inOrder(), func(s *session) bool { return s.may == nil })
+	var changed []*remote
 	for _, r := range m.order {
 		if len(e.Peers) == 0 || slices.Contains(e.Peers, r.id) {
+			changed = append(changed, r)
 			sessions := restricted
 			if is := m.isOutsider(r); is != r.outsider {
 				r.outsider, sessions = is, m.inOrder()
@@ -56,6 +104,9 @@ func (m *Machine) reconsider(e Reconsider) {
 			m.reconsiderAsking(r, sessions)
 			m.reconsiderServing(r)
 		}
+	}
+	if m.o.Clearance != nil {
+		m.askCleared(changed)
 	}
 }
 

@@ -132,7 +132,7 @@ func (m *Machine) latest(s *session, r *remote) *want {
 	var at time.Duration
 	for _, h := range m.order {
 		w := h.lastOf(s, r)
-		if w == nil || m.isComing(w, r) {
+		if w == nil || m.isComing(w, r) || !w.permits(r) {
 			continue
 		}
 		cost := max(r.src.Finish(w.size), r.src.TimeAtLimit(w.size)) // its assumed rate may exceed the limit

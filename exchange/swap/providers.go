@@ -255,7 +255,7 @@ func (m *Machine) introduceTo(s *session, r *remote) {
 	if w.search != nil {
 		w.search.roundEnd = m.now // ask the newcomer at once
 		m.advanceSearch(w)
-	} else if w.ask(r) == nil && !r.caps.BlocksOnly && r.open < entriesMax {
+	} else if w.ask(r) == nil && !r.caps.BlocksOnly && r.open < entriesMax && w.permits(r) {
 		m.askHave(w, r)
 	}
 }

@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 	"github.com/p2pnode/p2pnode/exchange/internal/upload"
 )
@@ -28,8 +30,9 @@ const (
 
 // remote is a connected peer.
 type remote struct {
-	outsider  bool // see Options.Outsider
-	preferred bool // see PeerUp
+	outsider  bool                                     // see Options.Outsider
+	screen    func(peer.ID, cid.Cid) machine.Clearance // Options.Clearance
+	preferred bool                                     // see PeerUp
 
 	id     peer.ID
 	caps   Caps
@@ -70,7 +73,7 @@ func (m *Machine) peerUp(e PeerUp) {
 		return
 	}
 	r := &remote{id: e.Peer, caps: e.Caps, preferred: e.Preferred, record: record{score: e.Score}, asked: make(map[*want]struct{})}
-	r.ledger, r.outsider = m.newLedger(r), m.isOutsider(r)
+	r.ledger, r.outsider, r.screen = m.newLedger(r), m.isOutsider(r), m.o.Clearance
 	r.src = source.Make(policy(), m.o.Appetite)
 	r.src.Near, r.ledger.up.Near, r.src.Window.RTT = e.Near, e.Near, e.RTT
 	r.ledger.up.RTT = e.RTT

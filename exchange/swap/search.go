@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
+	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
@@ -310,7 +311,7 @@ func (m *Machine) maybeFail(w *want, open, unasked int) bool {
 	switch {
 	case unasked > 0, m.awaitsProviders(w), m.now.Sub(ps.lastExpectedAt) < graceTime:
 		return false
-	case silence && m.toleratesSilence(w):
+	case silence && m.toleratesSilence(w), m.screened(w, machine.Pending) > 0:
 		return false
 	}
 	m.stats.Failed++
@@ -357,6 +358,7 @@ func (m *Machine) awaitsProviders(w *want) bool {
 func (m *Machine) reason(w *want, silence bool) Reason {
 	ps := w.search
 	r := Reason{Phase: PhaseNoProviders, Providers: len(ps.providers), Undialable: ps.undialable(), DialErr: ps.dialErr}
+	r.Asked = m.screened(w, machine.Withheld) // they were asked whether they know the CID
 	for _, a := range w.asks {
 		if a.state != provider {
 			r.Asked++

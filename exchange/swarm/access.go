@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 )
 
 // This file applies permissions: which peers may be asked about a DAG, and which of its blocks a peer may see.
@@ -28,10 +29,31 @@ type refusal struct {
 
 // permits reports whether any session of the fetch may name the DAG to the peer.
 func (f *fetch) permits(id peer.ID) bool {
-	if len(f.may) < len(f.ids) && (f.outsider == nil || !f.outsider(id)) {
-		return true
+	return slices.ContainsFunc(f.ids, func(session uint64) bool {
+		may := f.may[session]
+		if may == nil {
+			return (f.outsider == nil || !f.outsider(id)) && f.clearance(id).Allows()
+		}
+		return may(id) && (!f.public[session] || f.clearance(id).Allows())
+	})
+}
+
+// clearanceFor returns a function for a peer's least clearance among the CIDs that an Open of the DAG names. The stops
+// may be of another DAG, so they are looked at only if the root is cleared.
+func (m *Machine) clearanceFor(key Key) func(peer.ID) machine.Clearance {
+	if m.o.Clearance == nil {
+		return func(peer.ID) machine.Clearance { return machine.Trusted }
 	}
-	return slices.ContainsFunc(f.ids, func(session uint64) bool { return f.may[session] != nil && f.may[session](id) })
+	stops := key.Stops()
+	return func(id peer.ID) machine.Clearance {
+		least := m.o.Clearance(id, key.Root)
+		if least.Allows() {
+			for _, c := range stops {
+				least = min(least, m.o.Clearance(id, c))
+			}
+		}
+		return least
+	}
 }
 
 // MayAsk reports whether a DAG may be named to a peer. One that is not being fetched may.
@@ -185,7 +207,7 @@ func (m *Machine) restrict(e Restrict) {
 	if d == nil {
 		return
 	}
-	d.fetch.may[e.ID] = e.May
+	d.fetch.may[e.ID], d.fetch.public[e.ID] = e.May, e.Public
 	if e.May == nil {
 		delete(d.fetch.may, e.ID)
 	}
@@ -228,7 +250,7 @@ func (m *Machine) reconsider(e Reconsider) {
 		}
 	}
 	for _, d := range m.inOrder() {
-		if d.fetch != nil && (len(d.fetch.may) > 0 || m.o.Outsider != nil) {
+		if d.fetch != nil && (len(d.fetch.may) > 0 || m.o.Outsider != nil || m.o.Clearance != nil) {
 			m.seek(d)
 		}
 	}

@@ -162,12 +162,15 @@ type (
 		May   func(peer.ID) bool // the peers to which it may name the DAG; nil permits all
 		// Audience names those peers. Fetches of one audience share their unfinished leaves. "" equals no other.
 		Audience string
+		// Public means that the DAG is no secret, although May avoids some peers. The others still need a clearance.
+		Public bool
 	}
-	// Restrict replaces the May and the Audience of a Fetch.
+	// Restrict replaces the May, the Audience and the Public of a Fetch.
 	Restrict struct {
 		ID       uint64
 		May      func(peer.ID) bool
 		Audience string
+		Public   bool
 	}
 	// Reconsider means that Options.MayServe or a May has new answers for these peers, or for any if
 	// there are none.

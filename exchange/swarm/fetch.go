@@ -9,18 +9,21 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange/alarm"
+	"github.com/p2pnode/p2pnode/exchange/internal/machine"
 	"github.com/p2pnode/p2pnode/exchange/internal/partial"
 	"github.com/p2pnode/p2pnode/exchange/internal/source"
 )
 
 // fetch is the state of a DAG that is wanted here, shared by all Fetch events for it.
 type fetch struct {
-	outsider func(peer.ID) bool // Options.Outsider
+	outsider  func(peer.ID) bool              // Options.Outsider
+	clearance func(peer.ID) machine.Clearance // for the DAG's root and stops
 
 	ids       []uint64                      // shared with actions, so never changed in place
 	reads     map[uint64]int                // the leaf that each reader is at; -1 if it reads parts
 	providers []peer.ID                     // said to have the DAG, connected or not
 	may       map[uint64]func(peer.ID) bool // of those ids that are restricted
+	public    map[uint64]bool               // by id; see Fetch
 	audience  string                        // of the first
 
 	need       leaves    // not here yet
@@ -89,6 +92,7 @@ func (m *Machine) fetch(e Fetch) {
 		d.fetch.tails = make(map[int]*pulled)
 		d.fetch.dropped = make(map[int]bool)
 		d.fetch.outsider, d.fetch.audience = m.o.Outsider, e.Audience
+		d.fetch.clearance, d.fetch.public = m.clearanceFor(key), make(map[uint64]bool)
 		d.fetch.seq, d.fetch.disputed = d.seq, make(map[int]partial.Evidence)
 		d.fetch.settle.Fire = func() { m.settle(d) }
 		d.fetch.shortage.rescan.Fire = func() { m.touch(d) }
@@ -100,7 +104,7 @@ func (m *Machine) fetch(e Fetch) {
 	f.ids = append(f.ids, e.ID)
 	f.eager = f.eager || e.Eager
 	if e.May != nil {
-		f.may[e.ID] = e.May
+		f.may[e.ID], f.public[e.ID] = e.May, e.Public
 	}
 	switch e.Order {
 	case Forward:
@@ -144,9 +148,10 @@ func (m *Machine) provider(e Provider) {
 
 func (f *fetch) isProvider(id peer.ID) bool { return slices.Contains(f.providers, id) }
 
-// isSender reports whether a swarm peer is more than a guess: it is a provider, or was chosen by a restriction.
+// isSender reports whether a swarm peer is more than a guess: it is a provider, was chosen by a restriction, or has
+// proven to know the DAG.
 func (f *fetch) isSender(r *remote) bool {
-	return !r.bitswap && (f.isRestricted() || f.isProvider(r.id))
+	return !r.bitswap && (f.isRestricted() || f.isProvider(r.id) || f.clearance(r.id) == machine.Proven)
 }
 
 // isRestricted reports whether every Fetch chooses its peers.
@@ -235,6 +240,7 @@ func (m *Machine) leave(id uint64) {
 	delete(m.fetches, id)
 	delete(d.fetch.reads, id)
 	delete(d.fetch.may, id)
+	delete(d.fetch.public, id)
 	d.fetch.ids = slices.DeleteFunc(slices.Clone(d.fetch.ids), func(o uint64) bool { return o == id })
 	if len(d.fetch.ids) > 0 {
 		if len(d.fetch.may) > 0 {

@@ -86,6 +86,8 @@ type Options struct {
 	MayServe func(peer.ID, cid.Cid) bool
 	// Outsider reports whether only a session's own restriction can permit asking a peer. Default: no peer is one.
 	Outsider func(peer.ID) bool
+	// Clearance says whether a fetch that is not secret may name a root or a stop to a peer. Default: all peers are trusted.
+	Clearance func(peer.ID, cid.Cid) machine.Clearance
 }
 
 // Stats holds the machine's counters. The first three are current values, the others totals.

@@ -45,6 +45,8 @@ type Options struct {
 	Indexes *derived.DB
 	// BeforeSave is called before references are written, and may refuse that. Default: nothing.
 	BeforeSave func(context.Context) error
+	// Stored is called for each block that has got a copy or a reference. It must not block. Default: nothing.
+	Stored func(cid.Cid)
 	// Logger receives the files that cannot be served. Default: discarded.
 	Logger *slog.Logger
 }
@@ -78,6 +80,9 @@ var _ blockstore.Store = (*Store)(nil)
 
 // Open reads the saved references only if their index is lost, and none of their files.
 func Open(ctx context.Context, o Options) (*Store, error) {
+	if o.Stored == nil {
+		o.Stored = func(cid.Cid) {}
+	}
 	if o.BeforeSave == nil {
 		o.BeforeSave = func(context.Context) error { return nil }
 	}
@@ -139,7 +144,13 @@ func (s *Store) Size(ctx context.Context, c cid.Cid) (int, error) {
 
 // Put implements blockstore.Store. It stores a copy even of a block that has a reference.
 func (s *Store) Put(ctx context.Context, blocks ...block.Block) error {
-	return s.o.Copies.Put(ctx, blocks...)
+	if err := s.o.Copies.Put(ctx, blocks...); err != nil {
+		return err
+	}
+	for _, b := range blocks {
+		s.o.Stored(b.Cid())
+	}
+	return nil
 }
 
 // Delete implements blockstore.Store. It leaves the files as they are.

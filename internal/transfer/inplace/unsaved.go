@@ -18,6 +18,7 @@ func (s *Store) link(r *ref) {
 	}
 	f.refs[hash] = r
 	s.refs[hash] = append(s.refs[hash], r)
+	s.o.Stored(r.cid)
 	s.refsPeak = max(s.refsPeak, len(s.refs))
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
 )
 
 // answerTime is how long a peer gets to say whether it has a block.
@@ -68,7 +69,7 @@ func (d *Doctor) askHolder(ctx context.Context, ai peer.AddrInfo, root, c cid.Ci
 	return h
 }
 
-// ask asks a connected peer for c, after it has proven the ticket if root is private.
+// ask asks a connected peer for c, once it may learn of root.
 func (d *Doctor) ask(ctx context.Context, p peer.ID, root, c cid.Cid) holding {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
@@ -77,6 +78,8 @@ func (d *Doctor) ask(ctx context.Context, p peer.ID, root, c cid.Cid) holding {
 		return withdrawn
 	case errors.Is(err, ticket.ErrPaused):
 		return paused
+	case errors.Is(err, neighbours.ErrUnproven):
+		return lacks
 	case err != nil:
 		return unproven
 	}

@@ -41,6 +41,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
 	"github.com/p2pnode/p2pnode/node/internal/access/reqresp"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 )
@@ -66,11 +67,12 @@ type Router interface {
 
 // Network has the parts that only an online node has. All fields are required.
 type Network struct {
-	Host     host.Host
-	Router   Router
-	Exchange *exchange.Exchange
-	Internet Internet    // may be nil
-	Paused   func() bool // reports whether the host refuses all dials, which looks like a ban; may be nil
+	Host       host.Host
+	Router     Router
+	Exchange   *exchange.Exchange
+	Neighbours *neighbours.Screen // says which peers may learn a public CID; may be nil
+	Internet   Internet           // may be nil
+	Paused     func() bool        // reports whether the host refuses all dials, which looks like a ban; may be nil
 }
 
 // Holders knows a node's tickets and the peers that have proven them. Its methods are safe for concurrent use,

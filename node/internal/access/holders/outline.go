@@ -83,7 +83,7 @@ func (f *Sources) MayLearn(ctx context.Context, p peer.ID, c cid.Cid) bool {
 		return false
 	}
 	if s.ticket == nil {
-		return !f.r.h.isOutsider(p)
+		return !f.r.h.isOutsider(p) && f.r.h.net.Neighbours.Clearance(p, c).Allows()
 	}
 	return f.r.h.mayLearnCIDs(p, s.ticket)
 }

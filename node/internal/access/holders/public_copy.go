@@ -137,7 +137,7 @@ func (f *publicFetch) copyFromAnyHolder(ctx context.Context, c cid.Cid, notFound
 }
 
 func (f *publicFetch) copyFromHolder(ctx context.Context, holder peer.ID, c cid.Cid) (_ block.Block, ok bool) {
-	if public, _ := f.h.vouchedBy(ctx, holder, []cid.Cid{c}); len(public) == 0 {
+	if len(f.publicAt(ctx, holder, []cid.Cid{c})) == 0 {
 		return block.Block{}, false
 	}
 	b, sender, err := f.sessionTo(holder).Refetch(ctx, c)

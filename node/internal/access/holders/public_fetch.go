@@ -152,7 +152,7 @@ func (f *publicFetch) request(ctx context.Context, holders []peer.ID, cids []cid
 	var asking sync.WaitGroup
 	for i, p := range holders {
 		asking.Go(func() {
-			if public, _ := f.h.vouchedBy(ctx, p, cids); len(public) > 0 { // a silent holder vouches for nothing
+			if public := f.publicAt(ctx, p, cids); len(public) > 0 {
 				sessions[i] = f.sessionTo(p)
 				sessions[i].Prefetch(ctx, public...)
 			}
@@ -160,6 +160,16 @@ func (f *publicFetch) request(ctx context.Context, holders []peer.ID, cids []cid
 	}
 	asking.Wait()
 	return slices.DeleteFunc(sessions, func(s *session) bool { return s == nil })
+}
+
+// publicAt returns those of the blocks that a holder calls public. Its ticket entitles it to none of their CIDs.
+func (f *publicFetch) publicAt(ctx context.Context, holder peer.ID, cids []cid.Cid) []cid.Cid {
+	cids = f.h.net.Neighbours.Cleared(ctx, holder, cids...)
+	if len(cids) == 0 {
+		return nil
+	}
+	public, _ := f.h.vouchedBy(ctx, holder, cids) // a silent holder vouches for nothing
+	return public
 }
 
 func (f *publicFetch) sessionTo(holder peer.ID) *session {

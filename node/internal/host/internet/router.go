@@ -19,12 +19,18 @@ const startPoll = 10 * time.Millisecond
 type Router struct {
 	*dht.DHT
 	Side *Side
+	// IsKey reports whether a CID is the key of a ticket. Any other is searched for as content.
+	IsKey func(cid.Cid) bool
 }
 
 // FindProviders yields the providers of a key. The error of the public search comes last.
 func (r Router) FindProviders(ctx context.Context, key cid.Cid) iter.Seq2[peer.AddrInfo, error] {
 	border := r.Side.o.Border
-	own := withProviderHook(r.DHT.FindProviders, border.Admit)
+	find := r.DHT.FindContent
+	if r.IsKey(key) {
+		find = r.DHT.FindProviders
+	}
+	own := withProviderHook(find, border.Admit)
 	if !r.Side.o.Tickets.IsInternetKey(key) || !border.isOpen() {
 		return own(ctx, key)
 	}

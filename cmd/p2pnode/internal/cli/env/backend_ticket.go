@@ -71,7 +71,7 @@ func hasKeyOf(dir string, id peer.ID) bool {
 // temporary returns the options of a node in the ticket's network that can run beside the user's.
 func temporary(o node.Options, repo string, t ticket.Ticket) node.Options {
 	if o.Network != t.Network {
-		o.Bootstrap = waysInAnew(t)
+		o.Bootstrap, o.Contacts = nil, waysInAnew(t)
 	}
 	o.Peering = nil // those peers know the user's own node
 	o.Listen = []string{"/ip4/0.0.0.0/tcp/0", "/ip6/::/tcp/0"}
@@ -111,14 +111,14 @@ func (a *Env) OpenForDoc(ctx context.Context, d ticket.Doc) (*Backend, error) {
 	}
 	if isNew && !t.Internet && t.Network != "" && t.Network != o.Network {
 		a.Note("the document is in the network %s; to keep it in sync: p2pnode daemon --network %[1]s", Display(t.Network))
-		o.Network, o.Bootstrap = t.Network, waysInAnew(t)
+		o.Network, o.Bootstrap, o.Contacts = t.Network, nil, waysInAnew(t)
 	}
 	o.Relay = false
 	return openOnline(ctx, o)
 }
 
 // optionsFor returns the node options of the configuration in dir. If the ticket is for the same network, its issuer
-// and relays become further bootstrap peers.
+// and relays become contacts: the node joins by them, but tells them no CID.
 func (a *Env) optionsFor(dir string, t ticket.Ticket) (o node.Options, err error) {
 	c, err := config.Load(dir)
 	if err != nil {
@@ -136,7 +136,7 @@ func (a *Env) optionsFor(dir string, t ticket.Ticket) (o node.Options, err error
 	if len(o.Bootstrap) == 0 && o.Network == dht.NetworkPublic && !t.Private {
 		o.Bootstrap = addrsOf(dht.PublicBootstrappers()) // the defaults apply only to an empty list
 	}
-	o.Bootstrap = append(o.Bootstrap, waysIn(t)...)
+	o.Contacts = waysIn(t)
 	return o, err
 }
 
