@@ -15,6 +15,8 @@ import (
 
 func TestAReplacementIsNoMassDeletion(t *testing.T) {
 	s := newSource(t, "index", "assets/a-1", "assets/b-1", "assets/c-1", ".git/HEAD", ".git/refs/main")
+	s.options.Watch.Ignore.Exclude = []string{"!.git"}
+	s.restart()
 	for i := range 20 {
 		s.write(fmt.Sprint(".git/objects/", i), "loose")
 	}

@@ -24,8 +24,9 @@ type index struct {
 	Tree  *scan.Node
 }
 
-// stampRule rises when the stamps of earlier releases can no longer be trusted. Those before 2 may hide a write through mmap.
-const stampRule = 2
+// stampRule rises when the stamps of earlier releases can no longer be trusted. Those before 2 may hide a write through mmap,
+// and those before 3 a key or a needed mode.
+const stampRule = 3
 
 func (p *Publisher) basis() string {
 	return fmt.Sprint(stampRule, p.o.Watch.Mode, p.o.Watch.Mtime, p.o.Add.InPlace, p.o.Watch.Path)

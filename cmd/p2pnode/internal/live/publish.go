@@ -60,8 +60,6 @@ type Published struct {
 	Hashed       int `json:"hashed"`
 	Deleted      int `json:"deleted"`
 	Stale        int `json:"stale,omitempty"` // unreadable or restless paths, which are as in the version before
-
-	Left scan.LeftOut `json:"-"` // of the hashed files
 }
 
 // A Publisher adds the versions of one folder. It is not safe for concurrent use.
@@ -99,6 +97,7 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	o.Add.Share = new(*o.Add.Share)
 	o.Add.Share.Update = o.Ticket != ""
 	o.Board = cmp.Or(o.Board, new(Board))
+	o.Watch.NeededModes = true
 	p := &Publisher{o: o, indexFile: indexFileOf(o), patience: settleTimeMax, warned: make(map[string]bool)}
 	p.readings = make(map[string]*reading)
 	p.readingReady = make(chan struct{}, 1)
@@ -112,6 +111,7 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 		p.incomplete = append(p.incomplete, p.treePath(name))
 		p.warn("not updating %s: %v", name, err)
 	}
+	p.o.Watch.OnPublishedSecret = func(name, advice string) { p.warn("still sharing %s, as earlier versions did: %s", name, advice) }
 	p.o.Watch.OnLookalike = p.noteLookalike
 	p.o.Watch.CheckFollowed = p.checkFollowed
 
@@ -331,7 +331,6 @@ func (p *Publisher) finish(ctx context.Context, u *upload, next scan.Node) (v Pu
 	v.Name = p.o.Add.Name
 	v.Files = next.Files()
 	v.Stale = p.stale + len(p.unread) + len(p.incomplete)
-	v.Left = u.packer.LeftOut()
 	p.o.Watch.Events.SetFiles(v.Files)
 	return v, p.recordExclusions(ctx)
 }

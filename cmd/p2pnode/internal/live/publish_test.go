@@ -115,7 +115,7 @@ func TestVersionsEqualAFreshAdd(t *testing.T) {
 		s.o.Watch.AllowDeletes = true
 		must.Get(s.Publish(t.Context()))
 		pack := func(w *tar.Writer) error {
-			return scan.New(scan.Options{}).PackSource(t.Context(), w, s.o.Watch.Source)
+			return scan.New(scan.Options{NeededModes: true}).PackSource(t.Context(), w, s.o.Watch.Source)
 		}
 		if fresh := must.Get(s.o.Client.AddTree(t.Context(), pack, control.AddOptions{OnlyHash: true}, nil)); fresh.Cid != s.last.Cid {
 			t.Fatalf("version %d is %s, and a fresh add %s", i, s.last.Cid, fresh.Cid)

@@ -232,7 +232,7 @@ func TestEventsLoseNoChange(t *testing.T) {
 	during(t, s.run)
 	anyPath := func() string { return s.path(fmt.Sprintf("%d/%d/%d", r.IntN(3), r.IntN(3), r.IntN(3))[:1+2*r.IntN(3)]) }
 	pack := func(w *tar.Writer) error {
-		return scan.New(scan.Options{}).PackSource(t.Context(), w, s.options.Watch.Source)
+		return scan.New(scan.Options{NeededModes: true}).PackSource(t.Context(), w, s.options.Watch.Source)
 	}
 	for i := range 6 {
 		for j := range 12 { // many of these fail

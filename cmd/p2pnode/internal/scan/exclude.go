@@ -8,12 +8,15 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 )
 
-// excluding returns visit without the entries that the rules of s exclude; excluded is called with each.
-// An excluded folder is not read. The walk must be depth first.
-func (s Source) excluding(excluded func(name string), visit fs.WalkDirFunc) fs.WalkDirFunc {
-	if s.Ignore.IsEmpty() {
-		return visit
-	}
+// omissions says what a walk does about the entries that it does not visit.
+type omissions struct {
+	secretAt func(name string, info fs.FileInfo) (Secret, error)
+	excluded func(name string)      // by the user's rules
+	leftOut  func(name, why string) // as private or secret
+}
+
+// walk visits the entries of s, depth first. A folder that is omitted is not read.
+func (p *Packer) walk(s Source, omit omissions, visit fs.WalkDirFunc) error {
 	type folder struct {
 		path  string
 		rules ignore.Rules
@@ -21,35 +24,52 @@ func (s Source) excluding(excluded func(name string), visit fs.WalkDirFunc) fs.W
 
 	// The walk does not announce the end of a folder, so each entry first pops the stack back to its parent.
 	var open []folder // from the root to the current one
-	return func(name string, d fs.DirEntry, err error) error {
-		rootFailed := err != nil && name == s.Path
-		if d == nil || rootFailed {
+	return walkListed(s.Path, func(name string, d fs.DirEntry, err error) error {
+		if err != nil {
 			return visit(name, d, err)
 		}
+		isRoot := name == s.Path // the user has named it, so no rule applies
+		for len(open) > 1 && open[len(open)-1].path != filepath.Dir(name) {
+			open = open[:len(open)-1]
+		}
+		if !isRoot && open[len(open)-1].rules.Excludes(d.Name(), d.IsDir()) {
+			omit.excluded(name)
+			return skip(d)
+		}
 
-		// rules gives the rules inside this entry, if it is a folder. The root itself is never excluded.
+		info, err := d.Info()
+		if err != nil {
+			return visit(name, d, err)
+		}
+		if p.o.Private.is(name, info) {
+			omit.leftOut(name, whyPrivate)
+			return skip(d)
+		}
+
+		// rules gives the rules inside this entry, if it is a folder.
 		rules := func(string) (ignore.Rules, error) { return ignore.Open(name, s.Ignore) }
-		if name != s.Path {
-			for len(open) > 1 && open[len(open)-1].path != filepath.Dir(name) {
-				open = open[:len(open)-1]
-			}
+		if !isRoot {
 			parent := open[len(open)-1].rules
-			if parent.Excludes(d.Name(), d.IsDir()) {
-				excluded(name)
+			secret, err := omit.secretAt(name, info)
+			if err != nil {
+				return visit(name, d, err)
+			}
+			if secret != "" && !parent.Names(d.Name(), d.IsDir()) {
+				omit.leftOut(name, secret.leftOutFor(d.Name()))
 				return skip(d)
 			}
 			rules = parent.Enter
 		}
 
-		if d.IsDir() && err == nil {
+		if d.IsDir() {
 			inside, err := rules(d.Name())
 			if err != nil {
 				return err
 			}
 			open = append(open, folder{name, inside})
 		}
-		return visit(name, d, err)
-	}
+		return visit(name, listed{fs.FileInfoToDirEntry(info), d.(listed).changed}, nil) // which saves a second lstat
+	})
 }
 
 // skip returns the result with which an fs.WalkDirFunc skips d and everything below it.

@@ -3,7 +3,8 @@
 // It stores no blocks and follows no symbolic links. In this package a store is a folder whose files are only valid
 // together, such as a git repository or a LevelDB database; see group.go.
 //
-// Invariant: no repo and no copy of the node's private key is packed, and each omission is recorded.
+// Invariant: no repo and no copy of the node's private key is packed, nor a [Secret] that the user has not named.
+// Each omission is recorded.
 package scan
 
 import (
@@ -15,7 +16,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -33,6 +33,8 @@ type Options struct {
 	Private Private
 	// Mode and Mtime record permissions and modification times.
 	Mode, Mtime bool
+	// NeededModes records those permissions that NeededMode returns, unless Mode records all.
+	NeededModes bool
 	// Started is when the command began. If an older file is removed before it is packed, LeftOut.Vanished is set.
 	Started time.Time
 	// OnLeftOut is called at once with each name that is left out. Default: nothing.
@@ -41,17 +43,13 @@ type Options struct {
 	OnRead func(bytes int)
 }
 
-// LeftOut lists the paths that a tar omits, and the packed ones that deserve a warning.
+// LeftOut lists the paths that a tar omits.
 type LeftOut struct {
 	Names    []string
 	Vanished bool // one of them was there at Options.Started, and was removed meanwhile
 
 	// Excluded are the paths that Source.Ignore left out. They are not among Names.
 	Excluded []string
-	// Sensitive are the packed paths that often hold secrets: .git, .env and .env.*.
-	Sensitive []string
-	// Programs counts the executable files that were packed without their mode.
-	Programs int
 }
 
 // Packer writes a file, a folder or a bundle of them as a tar.
@@ -113,21 +111,6 @@ func (p *Packer) exclude(name string) {
 	p.left.Excluded = append(p.left.Excluded, name)
 }
 
-// remark records a packed entry that deserves a warning.
-func (p *Packer) remark(name string, info fs.FileInfo) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if IsSensitive(info.Name(), info.IsDir()) {
-		p.left.Sensitive = append(p.left.Sensitive, name)
-	}
-	if !p.o.Mode && IsProgram(info) && !strings.Contains(filepath.ToSlash(name), "/.git/") { // every .git has sample hooks
-		p.left.Programs++
-	}
-}
-
-// IsProgram reports whether a file is executable.
-func IsProgram(info fs.FileInfo) bool { return info.Mode().IsRegular() && info.Mode()&0o100 != 0 }
-
 // Size returns the total bytes of the files of s, skipping those that cannot be listed; 0 for a stream.
 func (p *Packer) Size(s Source) (total int64) {
 	p.eachFile(s, func(_ string, info fs.FileInfo) { total += info.Size() })
@@ -138,8 +121,7 @@ func (p *Packer) Size(s Source) (total int64) {
 // It fails with infile.ErrChanged if a file shrinks or is rewritten while it is read.
 func (p *Packer) PackSource(ctx context.Context, t *tar.Writer, s Source) error {
 	root := s.Path
-	private := func(name string) { p.leaveOut(name, whyPrivate) }
-	return p.walk(s, p.exclude, private, func(name string, d os.DirEntry, err error) error {
+	return p.walk(s, omissions{secretAt, p.exclude, p.leaveOut}, func(name string, d os.DirEntry, err error) error {
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
@@ -153,11 +135,6 @@ func (p *Packer) PackSource(ctx context.Context, t *tar.Writer, s Source) error 
 		}
 		return err
 	})
-}
-
-// walk visits the entries of s that are neither excluded nor private.
-func (p *Packer) walk(s Source, excluded, private func(name string), visit fs.WalkDirFunc) error {
-	return walkListed(s.Path, s.excluding(excluded, p.o.Private.without(private, visit)))
 }
 
 const (
@@ -192,14 +169,11 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry, records m
 	}
 
 	h := &tar.Header{Name: rel, Format: tar.FormatPAX, PAXRecords: records}
-	if p.o.Mode {
-		h.Mode = int64(modeOf(info))
-	}
+	h.Mode = int64(p.o.modeOf(name, info))
 	if p.o.Mtime {
 		h.ModTime = info.ModTime().Round(time.Nanosecond)
 	}
 
-	p.remark(name, info)
 	switch why := omission(name, info); {
 	case why != "" && rel != ".":
 		p.leaveOut(name, why)

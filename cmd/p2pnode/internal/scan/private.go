@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 )
@@ -59,31 +58,4 @@ func (p Private) Enclosing(name string) (string, error) {
 		}
 		at = up
 	}
-}
-
-// without wraps a visitor of walkListed so that it skips private paths. leftOut, unless nil, is called with each.
-func (p Private) without(leftOut func(name string), visit fs.WalkDirFunc) fs.WalkDirFunc {
-	return func(name string, d fs.DirEntry, err error) error {
-		if err != nil || (!d.IsDir() && !d.Type().IsRegular()) {
-			return visit(name, d, err)
-		}
-		info, err := d.Info()
-		if err != nil {
-			return visit(name, d, err)
-		}
-		if !p.is(name, info) { // with info, which saves the visitor a second lstat
-			return visit(name, listed{fs.FileInfoToDirEntry(info), d.(listed).changed}, nil)
-		}
-		if leftOut != nil {
-			leftOut(name)
-		}
-		return skip(d)
-	}
-}
-
-// IsSensitive reports whether a file or folder of this name often holds secrets.
-func IsSensitive(name string, folder bool) bool {
-	template := name == ".env.example" || name == ".env.sample" || name == ".env.template"
-	isEnvFile := !folder && !template && (name == ".env" || strings.HasPrefix(name, ".env."))
-	return name == ".git" || isEnvFile
 }

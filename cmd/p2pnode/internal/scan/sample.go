@@ -41,8 +41,8 @@ func (p *Packer) chunkAt(ctx context.Context, name string, info fs.FileInfo, off
 	defer f.Close()
 	var o build.Options
 	chunk := int64(build.V1_2025.ChunkSize)
-	if p.o.Mode && info.Size() <= chunk { // a larger file has its metadata in its root block
-		o.Mode = info.Mode().Perm()
+	if info.Size() <= chunk { // a larger file has its metadata in its root block
+		o.Mode = p.o.modeOf(name, info)
 	}
 	if p.o.Mtime && info.Size() <= chunk {
 		o.ModTime = info.ModTime()
@@ -55,9 +55,10 @@ type discard struct{}
 
 func (discard) Put(context.Context, ...block.Block) error { return nil }
 
-// eachFile visits the regular files of s, and ignores errors.
+// eachFile visits the regular files of s, and ignores errors. It reads none, so keys are among them.
 func (p *Packer) eachFile(s Source, visit func(name string, info fs.FileInfo)) {
-	_ = p.walk(s, func(string) {}, nil, func(name string, d os.DirEntry, err error) error {
+	byName := func(_ string, info fs.FileInfo) (Secret, error) { return secretByEntry(info), nil }
+	_ = p.walk(s, omissions{byName, func(string) {}, func(_, _ string) {}}, func(name string, d os.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			if info, err := d.Info(); err == nil {
 				visit(name, info)

@@ -4,18 +4,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 )
-
-// modeOf returns the permissions to record. On Windows a folder's read-only attribute forbids nothing: it is set on
-// folders with an icon of their own, such as Pictures.
-func modeOf(info fs.FileInfo) fs.FileMode {
-	if runtime.GOOS == "windows" && info.IsDir() {
-		return fs.ModePerm
-	}
-	return info.Mode().Perm()
-}
 
 // statRoot follows a junction that the user has named, which filepath.EvalSymlinks leaves in a path.
 func statRoot(root string) (fs.FileInfo, error) {

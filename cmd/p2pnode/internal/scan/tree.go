@@ -16,9 +16,10 @@ type Node struct {
 	Name    string
 	IsDir   bool
 	Stamp   Stamp
-	Device  uint64  // of a folder; 0 is unknown
-	Entries []*Node // by name
-	Cid     string  // "" until it is added
+	Device  uint64      // of a folder; 0 is unknown
+	Mode    fs.FileMode // of a folder, as recorded
+	Entries []*Node     // by name
+	Cid     string      // "" until it is added
 	Tsize   uint64
 
 	// Hidden are the sorted names of a folder's excluded entries by which a database or a store is recognized.

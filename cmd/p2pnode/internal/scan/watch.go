@@ -19,6 +19,7 @@ import (
 const relistPeriod = 16
 
 var (
+	errWithheld  = errors.New("it holds a key")
 	errMoved     = errors.New("the folder was moved or replaced, or its disk is not mounted")
 	errUnmounted = errors.New("its disk seems not to be mounted; if its files are gone for good, run share --live --allow-deletes on the shared folder")
 )
@@ -34,6 +35,8 @@ type Watch struct {
 	OnIncomplete func(name string, err error)
 	// OnLookalike is called for a path of the last version that only looks like a match of a pattern, and is left out.
 	OnLookalike func(name string, last *Node)
+	// OnPublishedSecret is called for a secret path that the last version has. It stays, or followers would delete it.
+	OnPublishedSecret func(name, advice string)
 	// CheckFollowed, unless nil, may refuse a folder that a follower writes. The folder then counts as unreadable.
 	CheckFollowed func(mirror.Subscription) error
 	// AllowDeletes accepts the loss of a disk below the folder.
@@ -102,7 +105,7 @@ func (w *Watch) folder(ctx context.Context, dir string, info fs.FileInfo, last *
 // read scans the folder dir and its subfolders. It returns last itself if nothing has changed, so that versions share
 // their unchanged nodes. After an error the caller keeps the last version, unless the folder is gone.
 func (w *Watch) read(ctx context.Context, dir string, info fs.FileInfo, last *Node, rules lazyRules) (*Node, error) {
-	n := &Node{Name: info.Name(), IsDir: true, Stamp: stampOf(info)}
+	n := &Node{Name: info.Name(), IsDir: true, Stamp: stampOf(info), Mode: w.modeOf(dir, info)}
 	n.Device, _ = identityOf(info)
 	if last == nil || !last.IsDir {
 		last = new(Node)
@@ -144,8 +147,8 @@ func (w *Watch) read(ctx context.Context, dir string, info fs.FileInfo, last *No
 	}
 
 	// Keep the last node if it has a CID and would be added with the same content.
-	ignoresMetadata := !w.Mode && !w.Mtime
-	if last.Cid != "" && slices.Equal(n.Entries, last.Entries) && (n.Stamp == last.Stamp || ignoresMetadata) {
+	sameMetadata := n.Mode == last.Mode && (n.Stamp == last.Stamp || !w.Mtime)
+	if last.Cid != "" && slices.Equal(n.Entries, last.Entries) && sameMetadata {
 		last.Stamp, last.Device, last.Hidden = n.Stamp, n.Device, n.Hidden
 		return last, nil
 	}
@@ -189,6 +192,8 @@ func (w *Watch) readEntries(ctx context.Context, dir string, names []string, n, 
 		switch {
 		case err == nil && e != nil:
 			n.add(e)
+		case errors.Is(err, errWithheld):
+			n.add(nil) // the file may lose its key without a change of the folder
 		case err == nil || ctx.Err() != nil: // left out, or the scan is cancelled
 		case errors.Is(err, fs.ErrNotExist) && !isPresent(path): // deleted since the listing
 		case errors.As(err, new(*incompleteError)):
@@ -276,6 +281,32 @@ func (w *Watch) checkFollowed(dir string) error {
 	return w.CheckFollowed(s)
 }
 
+// updatesSecret reports a secret that the user has not named, and whether its changes are published all the same. They
+// are if the last version has it and its name is the reason, so it was no less a secret then. A key may be new in its file.
+func (w *Watch) updatesSecret(path string, info fs.FileInfo, secret Secret, last *Node) bool {
+	if last == nil {
+		w.OnLeftOut(path, secret.leftOutFor(info.Name()))
+		return false
+	}
+
+	pattern := asPattern(info.Name())
+	remove := "; to remove it, also at the followers: --exclude '" + pattern + "'"
+	if secretByEntry(info) == "" {
+		w.OnPublishedSecret(path, string(secret)+", so its changes are not published; to include them: --exclude '!"+pattern+"'"+remove)
+		return false
+	}
+	w.OnPublishedSecret(path, string(secret)+remove)
+	return true
+}
+
+// withhold is the result of entry for a secret whose present state is not published.
+func withhold(info fs.FileInfo, last *Node) (*Node, error) {
+	if last == nil && secretByEntry(info) == "" {
+		return nil, errWithheld
+	}
+	return last, nil
+}
+
 // entry scans one path. It returns last for an unchanged file, and nil for a path that is left out.
 func (w *Watch) entry(ctx context.Context, path string, last *Node, above lazyRules) (*Node, error) {
 	info, err := os.Lstat(path)
@@ -285,7 +316,12 @@ func (w *Watch) entry(ctx context.Context, path string, last *Node, above lazyRu
 
 	// A path with an unchanged stamp has passed the checks for omissions before.
 	stamp := stampOf(info)
-	if last == nil || !stamp.matches(last.Stamp) || last.IsDir != info.IsDir() {
+	if last != nil && last.IsDir != info.IsDir() {
+		last = nil
+	}
+	isUnchanged := last != nil && stamp.matches(last.Stamp)
+	secret := secretByEntry(info)
+	if !isUnchanged {
 		why := omission(path, info)
 		if w.Private.is(path, info) {
 			why = whyPrivate
@@ -294,7 +330,21 @@ func (w *Watch) entry(ctx context.Context, path string, last *Node, above lazyRu
 			w.OnLeftOut(path, why)
 			return nil, nil
 		}
-	} else if !last.IsDir {
+		if secret, err = secretAt(path, info); err != nil {
+			return nil, err
+		}
+	}
+
+	if secret != "" {
+		rules, err := above()
+		if err != nil {
+			return nil, err
+		}
+		if !rules.Names(info.Name(), info.IsDir()) && !w.updatesSecret(path, info, secret, last) {
+			return withhold(info, last)
+		}
+	}
+	if isUnchanged && !last.IsDir {
 		return last, nil
 	}
 	if info.IsDir() {

@@ -131,7 +131,7 @@ func (c *campaign) exclude(folder string) (flags []string) {
 		must.Succeed(c.T, os.WriteFile(c.publisher.Path(folder+"/.gitignore"), []byte(strings.Join(patterns, "\n")), 0o644))
 		return append(flags, "--gitignore")
 	}
-	for _, pattern := range patterns { // its .git must arrive
+	for _, pattern := range append(patterns, "!.git") { // its .git must arrive
 		flags = append(flags, "--exclude="+pattern)
 	}
 	return flags

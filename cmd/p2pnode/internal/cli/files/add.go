@@ -42,10 +42,13 @@ func addCommand(a *app) *cobra.Command {
 	var o addOptions
 	cmd := &cobra.Command{
 		Use:   "add PATH…",
-		Short: "Add files and directories to the repo and print their CIDs",
-		Long: "Add files and directories recursively, including hidden files. Each PATH is added and pinned\n" +
+		Short: "Publish files and directories, and print their CIDs",
+		Long: "Publish files and directories: anyone who learns a CID can fetch its content from this node.\n" +
+			"To send something privately, use \"p2pnode share\". Each PATH is added to the repo and pinned\n" +
 			"separately; - reads standard input. The last line of output is the root. A CID is printed only\n" +
 			"after its content is safely on disk.\n\n" +
+			"Hidden files are included, but .git, .env files, private keys and recovery keys inside a\n" +
+			"directory are left out and reported. To include one, name it as a PATH, or with --exclude '!NAME'.\n\n" +
 			"A PATH that is a symbolic link is followed; links inside a directory are stored as links. A\n" +
 			"p2pnode repo inside a directory is skipped, because it contains a private key. A file that\n" +
 			"shrinks or is rewritten during the read fails its PATH. A file that only grows is stored at its\n" +
@@ -123,7 +126,8 @@ func (a *app) add(ctx context.Context, b *env.Backend, name string, o addOptions
 	// A tar is needed for a directory, for metadata, and to pass an open file to the node. Any other file, and a pipe,
 	// is sent as plain bytes.
 	o.lend = info.Mode().IsRegular() && info.Size() >= lendSizeMin
-	needsTar := info.IsDir() || o.InPlace || o.lend || o.mode || o.mtime
+	hasMetadata := o.mode || o.mtime || (o.Share != nil && scan.NeededMode(name, info) != 0)
+	needsTar := info.IsDir() || o.InPlace || o.lend || hasMetadata
 	if source.Path != "" && needsTar {
 		return a.addTree(ctx, b, []scan.Source{source}, base, o, func(p *scan.Packer, t *tar.Writer) error { return p.PackSource(ctx, t, source) })
 	}
@@ -133,9 +137,6 @@ func (a *app) add(ctx context.Context, b *env.Backend, name string, o addOptions
 		return root, left, err
 	}
 	defer f.Close()
-	if scan.IsProgram(info) {
-		left.Programs = 1
-	}
 	root, err = a.addFile(ctx, b, f, base, info.Size(), o)
 	return root, left, err
 }
@@ -249,7 +250,7 @@ func (a *app) addTree(ctx context.Context, b *env.Backend, sources []scan.Source
 
 	m := a.StartMeter("add " + base)
 	defer m.End()
-	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, Started: a.Started,
+	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, NeededModes: o.Share != nil, Started: a.Started,
 		OnLeftOut: func(name, why string) { fmt.Fprintf(a.Stderr, "p2pnode: left out %s: %s\n", env.Display(name), why) },
 		OnRead:    func(n int) { m.Bytes.Add(int64(n)) }})
 	if m.Shown {

@@ -19,9 +19,9 @@ type contentFlags struct {
 
 func (c *contentFlags) register(f *pflag.FlagSet) {
 	c.ignore.Report = new(ignore.Report)
-	f.BoolVar(&c.mode, "preserve-mode", false, "record file permissions")
+	f.BoolVar(&c.mode, "preserve-mode", false, "record all file permissions")
 	f.BoolVar(&c.mtime, "preserve-mtime", false, "record modification times")
-	f.StringArrayVar(&c.ignore.Exclude, "exclude", nil, "skip paths that match a .gitignore-style `pattern`, such as '*.log'; repeatable")
+	f.StringArrayVar(&c.ignore.Exclude, "exclude", nil, "skip paths that match a .gitignore-style `pattern`, such as '*.log'; '!NAME' includes one, even a secret; repeatable")
 	f.BoolVar(&c.ignore.Git, "gitignore", false, "skip .git and paths that match .gitignore files or .git/info/exclude")
 }
 
@@ -62,21 +62,6 @@ func (a *app) noteExcluded(excluded []string, o ignore.Options) {
 	}
 	for _, pattern := range o.Report.Unmatched(o.Exclude) {
 		a.Warn("--exclude '%s' matched nothing", pattern)
-	}
-}
-
-// noteContent names the flags that a share of this content may have wanted.
-func (a *app) noteContent(left scan.LeftOut, o ignore.Options) {
-	if len(left.Sensitive) > 0 {
-		remedy := "--gitignore or --exclude PATTERN"
-		if o.Git {
-			remedy = "--exclude PATTERN"
-		}
-		a.Note("the share includes %s, which may contain secrets; withdraw it (p2pnode shares rm TICKET) and share again with %s",
-			env.FirstFew(shortPaths(left.Sensitive)), remedy)
-	}
-	if left.Programs > 0 {
-		a.Note("%s will lose the execute permission; use --preserve-mode to keep it", env.Count(left.Programs, "executable file"))
 	}
 }
 

@@ -48,7 +48,7 @@ func (a *app) checkRoom(ctx context.Context, b *env.Backend, sources []scan.Sour
 	if err != nil {
 		return err
 	}
-	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime})
+	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, NeededModes: o.Share != nil})
 	total := int64(0)
 	for _, s := range sources {
 		total += p.Size(s)

@@ -138,7 +138,6 @@ func (n *folderNodes) runPublished(ctx context.Context, f folders.Folder, route 
 	defer p.Close()
 	return p.Run(ctx, func(v live.Published) error {
 		o.Note("%s", describeVersion(v))
-		n.noteContent(v.Left, o.Watch.Ignore)
 		if n.JSON {
 			v.Ticket = ""               // this output goes to a service's log
 			_ = n.Emit("item", struct { // a reader that has gone does not stop the updates

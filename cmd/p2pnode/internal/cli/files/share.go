@@ -33,6 +33,8 @@ func shareCommand(a *app) *cobra.Command {
 		Long: "Share files and directories, and print one ticket for each PATH, or one for all with --bundle; -\n" +
 			"reads standard input. The receiver runs \"p2pnode get TICKET\". Peers without the ticket cannot\n" +
 			"download the content.\n\n" +
+			"As in add, .git, .env files, private keys and recovery keys inside a directory are left out.\n" +
+			"Links stay links, and programs and files that other users cannot read keep their permissions.\n\n" +
 			"Each run issues a new ticket, valid until it expires or \"p2pnode shares rm\" withdraws it. A\n" +
 			"running daemon serves the share. Without a daemon, this command serves it until Ctrl-C, and the\n" +
 			"next daemon or share command serves it again.\n\n" +
@@ -46,7 +48,7 @@ func shareCommand(a *app) *cobra.Command {
 			if o.Expires < 0 {
 				return env.Usage("invalid --expires %q: use a positive duration, such as 12h or 7d", o.Expires)
 			}
-			if o.bundle { // a plain share must keep the CID that add gives; a bundle has none to keep
+			if o.bundle { // a plain share of ordinary files keeps the CID that add gives; a bundle has none to keep
 				o.mode = o.mode || !cmd.Flags().Changed("preserve-mode")
 				o.mtime = o.mtime || !cmd.Flags().Changed("preserve-mtime")
 			}
@@ -163,7 +165,6 @@ func (a *app) share(ctx context.Context, b *env.Backend, paths []string, o share
 		a.Note("shared in place: receivers cannot get a file that you change or move")
 	}
 	a.noteCopy(ctx, b, root, add.Name, add.AddOptions)
-	a.noteContent(left, o.ignore)
 	if !o.Public && !o.Legacy {
 		a.noteExposed(ctx, b, root.Cid)
 	}

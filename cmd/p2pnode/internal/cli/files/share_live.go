@@ -38,7 +38,7 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 			if o.web != (webFlags{}) {
 				defer a.WatchLinks(ctx, b)()
 			}
-			return a.publishChanges(ctx, p, o)
+			return a.publishChanges(ctx, p)
 		})
 
 		// Another process publishes this folder, so --allow-deletes is meant for that one.
@@ -80,11 +80,11 @@ func (a *app) publishFirst(ctx context.Context, b *env.Backend, options live.Pub
 	return then(p, v)
 }
 
-func (a *app) publishChanges(ctx context.Context, p *live.Publisher, o shareOptions) error {
+func (a *app) publishChanges(ctx context.Context, p *live.Publisher) error {
 	a.Note("publishing changes until Ctrl-C")
 	defer env.CollectSparingly()()
 	err := p.Run(ctx, func(v live.Published) error {
-		a.notePublished(v, o)
+		a.Note("%s", describeVersion(v))
 		if a.JSON {
 			return a.Emit("item", v)
 		}
@@ -172,13 +172,8 @@ func (a *app) printLiveTicket(ctx context.Context, b *env.Backend, v live.Publis
 	}
 	a.NoteRoute(v.Route, &o.route)
 	a.noteExcluded(nil, o.ignore)
-	a.notePublished(v, o)
-	return nil
-}
-
-func (a *app) notePublished(v live.Published, o shareOptions) {
 	a.Note("%s", describeVersion(v))
-	a.noteContent(v.Left, o.ignore)
+	return nil
 }
 
 func describeVersion(v live.Published) string {

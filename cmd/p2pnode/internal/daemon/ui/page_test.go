@@ -21,6 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // A user is a browser on the page of a real node. Its downloads go to folder.
@@ -49,7 +50,7 @@ func newUser(t *testing.T, width int, scheme string) user {
 		path, err := adapter.Of(u.node).AddLocalLink(ctx, ticket, 1)
 		return links.URL + path, err
 	}
-	page, err := ui.New(u.node, control.New(u.node, control.Options{LocalLink: link, Token: "token", Status: control.Status{Network: "test"}}),
+	page, err := ui.New(u.node, control.New(u.node, control.Options{LocalLink: link, URLs: fixedURLs{}, Token: "token", Status: control.Status{Network: "test"}}),
 		ui.Options{Token: "token", Repo: u.repo, Inbox: u.folder, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
 	must.Succeed(t, err)
 	t.Cleanup(page.Close)
@@ -267,13 +268,33 @@ func pinAndUnpin(t *testing.T, u user) {
 	u.see("#kept", "No match")
 }
 
-func TestPageWarnsOfSecretsAndFollowsAPath(t *testing.T) {
+func TestPageLeavesOutSecretsAndFollowsAPath(t *testing.T) {
 	testbed.Long(t)
 	u := newUser(t, 1280, "light")
-	u.drop(filepath.Dir(file(t, ".env", []byte("TOKEN=1"))))
-	u.see("#added", "/.env, which may contain secrets")
+	dir := filepath.Dir(file(t, ".env", []byte("TOKEN=1")))
+	must.Do(os.WriteFile(filepath.Join(dir, "deploy"), []byte("-----BEGIN PRIVATE KEY-----\n"), 0o600))
+	must.Do(os.WriteFile(filepath.Join(dir, "page.txt"), []byte("a page."), 0o600))
+	u.drop(dir)
+	u.see("#added", ".env")
+	u.see("#added", "deploy")
+
+	u.enter("#shares .name", "")
+	u.see("#entries", "page.txt")
+	u.See(`document.querySelectorAll("#entries li").length`, 1)
+	u.Eval(`window.open = (url) => { window.opened = url; }; null`)
+	u.click("#entries [data-key=Open]")
+	u.See("window.opened", "http://127.0.0.1:1/secret/page.txt")
+	u.Press("Escape")
+
 	u.enter("#shares [data-key=Show]", "")
-	u.enter("#ticket", u.ticket()+"/.env")
-	u.see("#downloads", ".env")
+	u.enter("#ticket", u.ticket()+"/page.txt")
+	u.see("#downloads", "page.txt")
 	u.see("#downloads", "7 B")
+}
+
+// fixedURLs gives every folder the same address.
+type fixedURLs struct{ io.Closer }
+
+func (fixedURLs) Issue(context.Context, unixfs.Path, string) (string, error) {
+	return "http://127.0.0.1:1/secret/", nil
 }

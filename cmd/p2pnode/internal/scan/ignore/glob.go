@@ -181,6 +181,11 @@ func (g *glob) matches(path []name, dir bool, as spelling) bool {
 		func(i, j int) bool { return g.parts[i].matches(path[j].spelled[as]) })
 }
 
+// endsLiterally reports whether the last name of g, which must be valid, has no star.
+func (g *glob) endsLiterally() bool {
+	return !slices.ContainsFunc(g.parts[len(g.parts)-1].tokens, func(t token) bool { return t.star })
+}
+
 func (p *part) matches(name []rune) bool {
 	return wildcard(len(p.tokens), len(name),
 		func(i int) bool { return p.tokens[i].star },

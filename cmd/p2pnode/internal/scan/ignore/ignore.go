@@ -332,3 +332,19 @@ func (r Rules) excludes(entry string, dir bool, how comparison) bool {
 	}
 	return false
 }
+
+// Names reports whether the user asks for the entry name, by a "!" pattern of Options.Exclude. One with a wildcard
+// that takes back an exclusion does not count: in '*' '!*.json' it is there to choose other files.
+func (r Rules) Names(name string, dir bool) (named bool) {
+	path := r.pathTo(name)[r.exclude.depth:]
+	wasExcluded := false
+	for i := range r.exclude.patterns {
+		switch p := &r.exclude.patterns[i]; {
+		case !p.negated && p.matchesAlike(path, dir, r.ignoresCase):
+			named, wasExcluded = false, true
+		case p.negated && p.matchesExactly(path, dir):
+			named = named || !wasExcluded || p.bytes.endsLiterally()
+		}
+	}
+	return named
+}

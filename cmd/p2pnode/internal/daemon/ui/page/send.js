@@ -1,5 +1,4 @@
 // The two drop zones: Send issues private tickets, and Publish makes public pins.
-import { ask } from "./api.js";
 import { actions, at, bar, list, more, nameOf, row } from "./dom.js";
 import { button, errorOf } from "./feedback.js";
 import { percent } from "./format.js";
@@ -11,10 +10,10 @@ import { upload } from "./upload.js";
 import { go, view } from "./views.js";
 
 const sending = {
-  view: "transfers", rows: "added", inputs: ["files", "folder"], refresh: refreshShares, undo: "Withdraw the ticket",
-  terms: () => ({ share: true, private: true, expires: at("expires").value, internet: at("internet").checked }),
+  view: "transfers", rows: "added", inputs: ["files", "folder"], refresh: refreshShares,
+  terms: () => ({ share: true, expires: at("expires").value, internet: at("internet").checked }),
 };
-const publishing = { view: "pins", rows: "pinned", inputs: ["pin-files", "pin-folder"], refresh: refreshPins, undo: "Unpin it", terms: () => ({}) };
+const publishing = { view: "pins", rows: "pinned", inputs: ["pin-files", "pin-folder"], refresh: refreshPins, terms: () => ({}) };
 
 const jobs = new Set(); // uploads that wait or run, and those with an error or a note to read
 let queue = Promise.resolve();
@@ -34,28 +33,24 @@ function draw() {
 // A ticket opens by itself only if that interrupts nothing.
 const idle = () => view() === "transfers" && !document.querySelector("dialog[open]") && !at("ticket").value;
 
-const pathsPerRequest = 5000; // the longest paths then still fit a request
 const namesShown = 5;
 
-// warningOf names the files that p2pnode share would warn about, or returns "".
-async function warningOf(paths, zone) {
-  const found = new Set();
-  for (let i = 0; i < paths.length; i += pathsPerRequest) {
-    for (const path of (await ask("sensitive", { paths: paths.slice(i, i + pathsPerRequest) })).paths) found.add(path);
-  }
-  const names = [...found].slice(0, namesShown).join(", ") + (found.size > namesShown ? `, and ${found.size - namesShown} more` : "");
-  return names && `Includes ${names}, which may contain secrets. ${zone.undo} if that is a mistake.`;
+// noteOn says what an upload has left out, or returns "".
+function noteOn({ secrets = [], repos = [] }) {
+  const names = secrets.slice(0, namesShown).join(", ") + (secrets.length > namesShown ? `, and ${secrets.length - namesShown} more` : "");
+  return [
+    names && `Left out ${names}, which may contain secrets. To include one, drop it by itself.`,
+    repos.length && `Added without ${repos.join(", ")}: a repo holds a node's private key.`,
+  ].filter(Boolean).join(" ");
 }
 
 async function perform(job, terms) {
   const { name } = job.source;
   try {
     const content = await job.source.read();
-    const warning = await warningOf(content.paths, job.zone);
     const added = await upload(content, { name, ...terms }, (sent) => { job.sent = sent; draw(); }, job.stop.signal);
     await job.zone.refresh();
-    const without = content.repos?.length ? `Added without ${content.repos.join(", ")}: a repo holds a node's private key.` : "";
-    job.note = `${warning} ${without}`.trim();
+    job.note = noteOn(content);
     if (!job.note) jobs.delete(job);
     draw();
     if (added.ticket && !job.note && idle()) await showShare(added.cid, added);

@@ -1,10 +1,28 @@
 // A source is a file or folder that the user has dropped or chosen. Its read returns what upload takes.
-import { Failure } from "./api.js";
+import { ask, Failure } from "./api.js";
 import { tar } from "./tar.js";
 
-const fileSource = (file) => ({ name: file.name, file, read: async () => ({ body: file, paths: [file.name] }) });
+const fileSource = (file) => ({ name: file.name, file, read: async () => ({ body: file }) });
 
-// folderSource leaves out repos, as p2pnode add does, since each holds a node's private key.
+const secretSizeMax = 64 << 10; // bytes of a file that may be a key, as in the daemon
+const entriesPerRequest = 200; // so many such files still fit a request
+
+async function describe({ path, file }) {
+  const bytes = new Uint8Array(file?.size <= secretSizeMax ? await file.arrayBuffer() : 0);
+  return { path, folder: !file, data: btoa(Array.from(bytes, (b) => String.fromCharCode(b)).join("")) };
+}
+
+// withSecrets gives each entry that p2pnode add would leave out the path that is the reason.
+async function withSecrets(entries) {
+  for (let i = 0; i < entries.length; i += entriesPerRequest) {
+    const batch = entries.slice(i, i + entriesPerRequest);
+    const { paths } = await ask("secrets", { entries: await Promise.all(batch.map(describe)) });
+    batch.forEach((e, j) => { e.secret = paths[j]; });
+  }
+  return entries;
+}
+
+// folderSource leaves out secrets and repos, as p2pnode add does. A repo holds a node's private key.
 const folderSource = (name, list) => ({
   name,
   list,
@@ -14,8 +32,9 @@ const folderSource = (name, list) => ({
     const repos = entries.filter((e) => e.file && /(^|\/)key$/.test(e.path)).map((e) => e.path.slice(0, -"key".length))
       .filter((dir) => paths.has(`${dir}version`) || paths.has(`${dir}lock`));
     if (repos.includes("")) throw new Failure({ message: "This folder is a repo, which holds a node's private key.", hint: "Choose another folder." });
-    const kept = entries.filter((e) => !repos.some((dir) => `${e.path}/`.startsWith(dir)));
-    return { body: tar([{ path: "." }, ...kept]), folder: true, repos, paths: kept.filter((e) => e.file).map((e) => `${name}/${e.path}`) };
+    const outside = entries.filter((e) => !repos.some((dir) => `${e.path}/`.startsWith(dir)));
+    const secrets = [...new Set(outside.map((e) => e.secret).filter(Boolean))];
+    return { body: tar([{ path: "." }, ...outside.filter((e) => !e.secret)]), folder: true, repos, secrets };
   },
 });
 
@@ -28,7 +47,7 @@ export const bundle = (sources) => folderSource(`${sources[0].name} and ${source
     for (let number = 2; taken.has(path); number++) path = name.replace(/((\.tar)?\.[^.]*)?$/, ` (${number})$1`);
     taken.add(path);
     entries.push({ path, file });
-    for (const e of file ? [] : await list()) entries.push({ path: `${path}/${e.path}`, file: e.file });
+    for (const e of file ? [] : await list()) entries.push({ path: `${path}/${e.path}`, file: e.file, secret: e.secret && `${path}/${e.secret}` });
   }
   return entries;
 });
@@ -49,7 +68,7 @@ async function walk(directory, prefix, entries) {
 export function dropped(transfer) {
   return [...transfer.items].filter((item) => item.kind === "file").map((item) => {
     const entry = item.webkitGetAsEntry();
-    return entry?.isDirectory ? folderSource(entry.name, () => walk(entry, "", [])) : fileSource(item.getAsFile());
+    return entry?.isDirectory ? folderSource(entry.name, async () => withSecrets(await walk(entry, "", []))) : fileSource(item.getAsFile());
   });
 }
 
@@ -57,5 +76,5 @@ export function chosen(input) {
   const files = [...input.files];
   if (!input.webkitdirectory || !files.length) return files.map(fileSource);
   const name = files[0].webkitRelativePath.split("/")[0];
-  return [folderSource(name, () => files.map((file) => ({ path: file.webkitRelativePath.slice(name.length + 1), file })))];
+  return [folderSource(name, () => withSecrets(files.map((file) => ({ path: file.webkitRelativePath.slice(name.length + 1), file }))))];
 }
