@@ -37,6 +37,10 @@ var prohibitions = []struct{ from, to, why string }{
 	{"examples", "internal", "users copy the examples"},
 	{"internal/transfer/assemble", "internal/fsio/outdir", "a job writes only the files that its client has opened"},
 	{"node/internal/store", "node/internal/access", "the store keeps blocks without knowing their readers"},
+	{"node/internal/access/holders", "node/internal/access/internal/labels", "only package access reads labels"},
+	{"node/internal/access/attach", "node/internal/access/internal/labels", "only package access reads labels"},
+	{"node/internal/access/share", "node/internal/access/internal/labels", "only package access reads labels"},
+	{"node/internal/access/ending", "node/internal/access/internal/labels", "only package access reads labels"},
 	{"node/internal/store", "node/internal/host", "the store works offline"},
 	{"node/internal/host", "node/internal/store", "the host moves bytes and keeps none"},
 }

@@ -154,7 +154,7 @@ func (s *server) publishName(ctx context.Context, r *request) (any, error) {
 	record, err := s.node.PublishName(ctx, value, o)
 	if errors.Is(err, node.ErrPrivate) {
 		e := Explain(err)
-		e.Hint = "a name is public; to make the content public too: p2pnode pin add CID"
+		e.Hint = "a name is public; to make the content public too: p2pnode pin add --with-private CID"
 		return nil, e
 	}
 	return record, err

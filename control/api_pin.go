@@ -27,12 +27,12 @@ type Pin struct {
 	Follows string    `json:"follows,omitempty"`  // see node.FollowingPin
 }
 
-// Pin fetches the DAG below r and pins it.
+// Pin fetches the DAG below r and pins it. Private content gets a private pin.
 func (c *Client) Pin(ctx context.Context, r Ref, name string, progress func(Progress)) (Pin, error) {
 	return c.pin(ctx, "add", r, url.Values{"name": {name}}, progress)
 }
 
-// PinWithPrivate is like Pin, but also publishes all private content that the DAG links to.
+// PinWithPrivate is like Pin, but publishes all private content that r leads or links to.
 func (c *Client) PinWithPrivate(ctx context.Context, r Ref, name string, progress func(Progress)) (Pin, error) {
 	return c.pin(ctx, "add", r, url.Values{"name": {name}, "with-private": {"true"}}, progress)
 }
@@ -75,7 +75,15 @@ func (s *server) pin(ctx context.Context, r *request, ref unixfs.Path) (any, err
 		return nil, r.err
 	}
 	root, err := pinner.Pin(ctx, ref, name, reportPin(r.out))
-	return Pin{Cid: root.String(), Name: name}, err
+	if err != nil {
+		return nil, err
+	}
+	return Pin{Cid: root.String(), Name: name, Private: s.isPinnedPrivately(ctx, root)}, nil
+}
+
+func (s *server) isPinnedPrivately(ctx context.Context, root cid.Cid) bool {
+	p, _ := adapter.Of(s.node).FindPin(ctx, root) // another client may have removed it
+	return p.Private
 }
 
 // pinner returns the view of the node that knows which private blocks a request may publish.
@@ -101,7 +109,10 @@ func (s *server) updatePin(ctx context.Context, r *request) (any, error) {
 		return nil, r.err
 	}
 	root, err := pinner.UpdatePin(ctx, old, ref, reportPin(r.out))
-	return Pin{Cid: root.String()}, err
+	if err != nil {
+		return nil, err
+	}
+	return Pin{Cid: root.String(), Private: s.isPinnedPrivately(ctx, root)}, nil
 }
 
 // reportPin sends progress.

@@ -186,7 +186,7 @@ func baseClasses() []class {
 		{CodeGeneral, "withdraw a share first: p2pnode shares rm CID", false, is(node.ErrSharesMax)},
 		{CodeNotFound, "ask the sender for a new ticket from p2pnode share", false, is(node.ErrExpired, node.ErrWithdrawn)},
 		{CodeAuth, "a denylist of this node refuses it; the log names the list and line at log_level debug", false, is(node.ErrDenied)},
-		{CodeUsage, "to download private content: p2pnode get TICKET; to make it public: p2pnode pin add CID", false, is(node.ErrPrivate)},
+		{CodeUsage, "to download private content: p2pnode get TICKET; to make it public: p2pnode pin add --with-private CID", false, is(node.ErrPrivate)},
 		{CodeUsage, "to open a document: p2pnode doc open TICKET", false, is(ticket.ErrForDoc)},
 		{CodeUsage, "to download a file or folder: p2pnode get TICKET", false, is(ticket.ErrForFile)},
 		{CodeUsage, "use either --legacy-ticket or --internet", false, is(ticket.ErrLegacyInternet)},

@@ -155,7 +155,7 @@ func (c *copier) pin(ctx context.Context, pin fsrepo.Pin) (err error) {
 		_, err = adapter.Of(c.node).Pinning(adapter.Unchecked).Pin(ctx, unixfs.Path{Root: pin.Cid}, name, nil)
 		return err
 	}
-	err = c.node.PinDirect(ctx, pin.Cid, name)
+	err = adapter.Of(c.node).Pinning(adapter.Unchecked).PinDirect(ctx, pin.Cid, name)
 	if errors.Is(err, node.ErrPinnedRecursively) {
 		return nil
 	}

@@ -91,7 +91,7 @@ func TestWithdrawnContentCanBePublished(t *testing.T) {
 	}
 }
 
-// A receiver that has pinned a share repairs it by its ticket, since the issuer serves it to nobody else.
+// A receiver that has published a share repairs it by its ticket, since the issuer serves it to nobody else.
 func TestPinnedDownloadIsRepairedByTicket(t *testing.T) {
 	t.Parallel()
 	store, data := blockstore.NewMem(), randomBytes(1, 2<<20)
@@ -99,7 +99,7 @@ func TestPinnedDownloadIsRepairedByTicket(t *testing.T) {
 	issuer, n := online(t, node.Options{}), online(t, o)
 	text := shared(t, issuer, data, node.ShareOptions{})
 	mustReceive(t, n, text, data)
-	root, err := n.Pin(t.Context(), unixfs.Path{Root: parsed(t, text).Root}, "", nil)
+	root, err := n.PinWithPrivate(t.Context(), unixfs.Path{Root: parsed(t, text).Root}, "", nil)
 	must.Succeed(t, err)
 	blocks := family(t, n, root)
 	for _, lost := range blocks[:2] {

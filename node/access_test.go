@@ -186,7 +186,9 @@ func TestPinOverridesTicket(t *testing.T) {
 	stranger.expect("legacy ticket withdrawn", n, false, blocks...)
 	_, err = n.Pin(ctx, unixfs.Path{Root: root.Cid}, "", nil)
 	must.Succeed(t, err)
-	stranger.expect("pinned again", n, true, blocks...)
+	stranger.expect("pinned again", n, false, blocks...)
+	must.Get(n.PinWithPrivate(ctx, unixfs.Path{Root: root.Cid}, "", nil))
+	stranger.expect("published", n, true, blocks...)
 }
 
 // Blocks that no root reaches stay private: those of an unfinished share, and of withdrawn ones that an index rebuild

@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -30,7 +29,7 @@ var (
 )
 
 func (n *Node) openAttachments(ctx context.Context, fetchAll bool) (err error) {
-	o := attach.Options{State: n.format2State(), Collector: n.collector, Labels: n.access, Life: n.life, Logger: n.log, ReadOnly: n.readOnly, FetchAll: fetchAll}
+	o := attach.Options{State: n.format2State(), Collector: n.collector, Blocks: n.access, Life: n.life, Logger: n.log, ReadOnly: n.readOnly, FetchAll: fetchAll}
 	n.attachments, err = attach.Open(ctx, o)
 	return err
 }
@@ -43,11 +42,6 @@ func (n *Node) serveAttachments() {
 	stop := n.attachments.Serve(n.host, n.exchange)
 	n.closers = append(n.closers, func() error { stop(); return nil })
 	n.background("attachments", n.attachments.Run)
-}
-
-// mayServe reports whether a peer may have a block.
-func (n *Node) mayServe(p peer.ID, c cid.Cid) bool {
-	return (n.holders.MayServe(p, c) || n.attachments.MayServe(p, c)) && !n.denylists.Denies(c)
 }
 
 // Attach encrypts the content of r under a new key, and stores it. Set the result as a value in a private document:

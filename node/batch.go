@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
@@ -50,7 +50,7 @@ type batch struct {
 func newBatch(n *Node, o AddOptions) *batch {
 	b := &batch{node: n, lease: n.store.Lease(), label: func(context.Context, []cid.Cid) error { return nil }, done: func() {}}
 	if o.Share.private() {
-		b.label, b.done = n.hide, n.access.Use(labels.Scope{})
+		b.label, b.done = n.hide, n.access.Use(access.Label{Origin: access.Added})
 	} else if o.NoPin {
 		b.label = n.access.Publish
 	}

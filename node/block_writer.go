@@ -84,7 +84,7 @@ func (w *BlockWriter) flush(ctx context.Context) error {
 
 // Pin pins DAGs that consist of written and stored blocks, many in one sync. It fetches nothing: if a root is
 // incomplete, none is pinned. On success the blocks, the pins and the requests for provider records are on disk. If
-// name is empty, an existing pin keeps its name.
+// name is empty, an existing pin keeps its name. A private block that was not written is ErrPrivate.
 func (w *BlockWriter) Pin(ctx context.Context, name string, roots ...cid.Cid) error {
 	return w.do(ctx, "pin", func(ctx context.Context) error {
 		if err := checkPinName(name); err != nil {
@@ -106,7 +106,7 @@ func (w *BlockWriter) Pin(ctx context.Context, name string, roots ...cid.Cid) er
 			if _, err := unixfs.Fetch(ctx, n.Local(), root, unixfs.FetchOptions{}); err != nil {
 				return err
 			}
-			if err := w.checkLinks(ctx, root); err != nil {
+			if err := n.checkWritten(ctx, root, w.add.batch.lease); err != nil {
 				return err
 			}
 			if err := n.collector.CopyIn(ctx, n.Local(), root); err != nil {
@@ -115,15 +115,6 @@ func (w *BlockWriter) Pin(ctx context.Context, name string, roots ...cid.Cid) er
 		}
 		return n.putPins(ctx, roots, name)
 	})
-}
-
-// checkLinks refuses a root that would publish private blocks, unless the caller has named or written those.
-func (w *BlockWriter) checkLinks(ctx context.Context, root cid.Cid) error {
-	n := w.add.node
-	if n.pinsInPublic(ctx, root) {
-		return n.checkImported(ctx, root, w.add.batch.lease)
-	}
-	return n.checkSource(LocalOnly(ctx), root, root)
 }
 
 // putPins records the pins of DAGs that are here, and provides them.

@@ -21,23 +21,10 @@ func LocalOnly(ctx context.Context) context.Context {
 
 func isLocalOnly(ctx context.Context) bool { return ctx.Value(localOnlyKey{}) != nil }
 
-// secrets returns the test for blocks that must not be named to the caller.
-func (n *Node) secrets(ctx context.Context) func(cid.Cid) bool {
-	if !n.isPublic(ctx) {
-		return func(cid.Cid) bool { return false }
-	}
-	return n.holders.Secrets(ctx)
-}
-
 // Blocks yields the stored blocks, in no order and under any codec. [Node.Public] omits the blocks of tickets.
 func (n *Node) Blocks(ctx context.Context) iter.Seq2[cid.Cid, error] {
 	return admitSeq(ctx, n, func(ctx context.Context, yield func(cid.Cid, error) bool) {
-		secret := n.secrets(ctx)
-		for c, err := range n.store.All(ctx) {
-			if (err != nil || !secret(c)) && !yield(c, err) {
-				return
-			}
-		}
+		n.blocks().All(ctx)(yield)
 	})
 }
 
@@ -51,12 +38,8 @@ func (n adapterAPI) GCEach(ctx context.Context, removed func(cid.Cid)) (_ GCResu
 	if removed == nil {
 		return GCResult{}, errors.New("collect garbage: the function is nil")
 	}
-	secret := n.secrets(ctx)
-	res, err := n.collector.GCEach(ctx, false, func(c cid.Cid) {
-		if !secret(c) {
-			call.Aside(func() { removed(c) })
-		}
-	})
+	report := n.blocks().Listed(ctx, func(c cid.Cid) { call.Aside(func() { removed(c) }) })
+	res, err := n.collector.GCEach(ctx, false, report)
 	return GCResult(res), err
 }
 
@@ -76,10 +59,10 @@ func (n *Node) RemoveBlocks(ctx context.Context, cids []cid.Cid) ([]error, error
 		// Outcomes are kept by multihash, since several CIDs may name one block. A stored block counts as kept until
 		// the collector reports its removal.
 		var stored []cid.Cid
-		outcome, local := make(map[string]error), n.Local().(*Session)
+		outcome := make(map[string]error)
 		for _, c := range cids {
-			_, err := n.store.Size(ctx, c)
-			if _, inline := block.Inline(c); err == nil && (inline || local.hides(ctx, c)) {
+			_, err := n.blocks().Size(ctx, c)
+			if _, inline := block.Inline(c); err == nil && inline {
 				err = block.ErrNotFound
 			}
 			if errors.Is(err, block.ErrNotFound) {

@@ -125,7 +125,7 @@ func (im *Importer) Pin(ctx context.Context, roots []cid.Cid) (err error) {
 		if err != nil {
 			return fmt.Errorf("import: root %s is not complete: %w: %w", root, ErrCAR, err)
 		}
-		if err := n.checkImported(ctx, root, im.add.batch.lease); err != nil {
+		if err := n.checkWritten(ctx, root, im.add.batch.lease); err != nil {
 			return fmt.Errorf("import %s: %w", root, err)
 		}
 		if err := n.collector.CopyIn(ctx, n.Local(), root); err != nil {

@@ -107,6 +107,7 @@ var baseMethods = []method{
 	{"node.Node.PeerScore", 0, func(f *fixture) []any { return []any{f.peer.ID()} }},
 	{"node.Node.PeerScores", 0, nil},
 	{"node.Node.Peers", varies, nil},
+	{"node.Node.PinWithPrivate", takesZero, func(f *fixture) []any { return []any{f.path("film"), "name", func(node.PinProgress) {}} }},
 	{"node.Node.Pin", takesZero, func(f *fixture) []any { return []any{f.path("film"), "name", func(node.PinProgress) {}} }},
 	{"node.Node.Pins", 0, nil},
 	{"node.Node.RemoveDownload", mayFail, ofFile},

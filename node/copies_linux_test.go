@@ -168,10 +168,8 @@ func TestAPinAfterARollbackPublishesNoLostShare(t *testing.T) {
 	restored := online(t, node.Options{Offline: true})
 	must.Get(restored.Restore(ctx, []string{dir}, node.RestoreOptions{}))
 	for way, n := range map[string]*node.Node{"rolled back": mustOpen(t, dir), "restored from that": restored} {
-		if err := errorOf(n.Pin(ctx, unixfs.Path{Root: record.Cid()}, "", nil)); !errors.Is(err, node.ErrPrivate) {
-			t.Errorf("%s: got %v, want ErrPrivate", way, err)
-		}
-		if isPublic(t, n, salary) {
+		must.Get(n.Pin(ctx, unixfs.Path{Root: record.Cid()}, "", nil))
+		if isPublic(t, n, salary) || isPublic(t, n, record.Cid()) {
 			t.Errorf("%s: the lost share is public", way)
 		}
 	}

@@ -148,7 +148,7 @@ func (d doctorTickets) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
 }
 
 func (d doctorTickets) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
-	if d.n.isPublic(ctx) {
+	if d.n.public {
 		return d.n.holders.PublicProviders(ctx, c)
 	}
 	return d.n.holders.Providers(ctx, c)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 	"github.com/p2pnode/p2pnode/node/internal/host/internet"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
@@ -19,11 +20,12 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 		return err
 	}
 
-	x := exchange.Options{Store: n.access.Guard(n.assemblies.Divert(n.served())), MayServe: n.mayServe, Finder: n.attachments.Finder(n.holders), Links: n.inheritingLinks,
-		Outsider: n.border.Outsider, OnFault: judge.Report, Score: judge.Score, Ban: judge.Corrupt,
-		Limits: o.Limits, LimitLAN: o.LimitLAN, Logger: o.Logger}
-	x.StoreCopies = n.disk != nil
-	x.Secret, x.Copier, x.IsLeaf = n.holders.Secret, n.files, n.files.IsLeaf
+	n.peerBlocks = n.access.Served(access.Peers{Outsider: n.border.Outsider, Provers: []access.Prover{n.holders, n.attachments}, Denies: n.denylists.Denies})
+	x := n.peerBlocks.Exchange(n.assemblies.Divert(n.served()), n.screenedLinks)
+	x.StoreCopies, x.Copier = n.disk != nil, n.files
+	x.Finder = n.attachments.Finder(n.holders)
+	x.OnFault, x.Score, x.Ban = judge.Report, judge.Score, judge.Corrupt
+	x.Limits, x.LimitLAN, x.Logger = o.Limits, o.LimitLAN, o.Logger
 
 	// Add the delegated routers, and the parts that depend on settings.
 	if err := n.openDelegated(o); err != nil {
@@ -59,11 +61,8 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	return nil
 }
 
-// inheritingLinks returns the links of a block, which the exchange may fetch before any reader has seen them. So
-// those of a private block get its label first.
-func (n *Node) inheritingLinks(b block.Block) ([]cid.Cid, error) {
-	cids, err := links(b)
-	n.access.Inherit(context.Background(), b.Cid(), cids)
+// screenedLinks returns the links of a block, which the exchange may fetch from a neighbour before any reader has seen them.
+func (n *Node) screenedLinks(b block.Block) ([]cid.Cid, error) {
 	n.neighbours.Read(b)
-	return cids, err
+	return links(b)
 }

@@ -44,7 +44,7 @@ func (n *Node) read(ctx context.Context) (context.Context, reading) {
 		n.watch(session.Progress)
 	}
 	files := n.fileOptions()
-	if !session.public { // its Get reads the bytes itself
+	if session.isOwners() { // its Get reads the bytes itself
 		files.Borrow = session.borrow
 	}
 	return ctx, reading{h, session, files, func(w io.Writer) io.Writer { return ctxio.Writer(ctx, w) }}

@@ -30,10 +30,8 @@ func (n *Node) Lend(ctx context.Context, c cid.Cid) (data []byte, release func()
 		return nil, nil, false
 	}
 	room, buffer := n.buffers.Get(size)
-	data, ok = n.files.Copy(room[:0], c)
-
-	// The label is read last, since a block gets it before it is stored.
-	if !ok || (n.isPublic(ctx) && n.holders.Hides(ctx, c)) {
+	data, ok = n.blocks().Copy(ctx, room[:0], c)
+	if !ok {
 		buffer.Release()
 		return nil, nil, false
 	}

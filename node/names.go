@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -119,7 +120,7 @@ func (n *Node) publicValue(ctx context.Context, ref string) (string, error) {
 		return p.String(), err
 	}
 	p, err := unixfs.ParsePath(ref)
-	if err == nil && n.holders.Hides(ctx, p.Root) {
+	if err == nil && n.access.For(access.Peer).Hides(ctx, p.Root) {
 		err = fmt.Errorf("%s: %w", p.Root, ErrPrivate)
 	}
 	return p.String(), err

@@ -46,12 +46,12 @@ func (n *Node) rootsAndBlocks(ctx context.Context) iter.Seq2[cid.Cid, error] {
 // serves reports whether a peer would get a block by its CID.
 func (n *Node) serves(ctx context.Context, p peer.ID, c cid.Cid) bool {
 	_, err := n.files.Known().Size(ctx, c) // a label precedes its block, so the block must be seen first
-	return err == nil && n.mayServe(p, c)
+	return err == nil && n.peerBlocks.MayServe(p, c)
 }
 
 // publicLinks returns the links of a block that anyone could read who knows its CID.
 func (n *Node) publicLinks(b block.Block) []cid.Cid {
-	if n.holders.Secret(b.Cid()) {
+	if n.access.Secret(b.Cid()) {
 		return nil
 	}
 	cids, _ := links(b) // its reader reports a block that cannot be parsed
@@ -69,7 +69,7 @@ func (n *Node) isMeetingKey(ctx context.Context, c cid.Cid) bool {
 
 // introduce returns nil if a connected peer may learn the CID c.
 func (n *Node) introduce(ctx context.Context, p peer.ID, c cid.Cid) error {
-	if err := n.holders.Introduce(ctx, p, c); err != nil || n.holders.Secret(c) {
+	if err := n.holders.Introduce(ctx, p, c); err != nil || n.access.Secret(c) {
 		return err
 	}
 	if len(n.neighbours.Cleared(ctx, p, c)) == 0 {

@@ -13,14 +13,14 @@ import (
 
 // serveEndings lets peers learn the sizes, modes and times of files without fetching them.
 func (n *Node) serveEndings() {
-	server := &ending.Server{Life: n.life, Host: n.host, Store: n.store, MayServe: n.mayServe}
+	server := &ending.Server{Life: n.life, Host: n.host, Store: n.store, MayServe: n.peerBlocks.MayServe}
 	detach := server.Attach()
 	n.closers = append(n.closers, func() error { detach(); return nil })
 }
 
 // describer asks the sources of a session about the entries whose blocks it would have to fetch.
 func (n *Node) describer(s *Session) unixfs.Describer {
-	if s.network == nil || s.public {
+	if s.network == nil || !s.isOwners() {
 		return func(context.Context, []unixfs.Link) map[cid.Cid]unixfs.Link { return nil }
 	}
 	client := ending.NewClient(n.host, s.network.Sources(), n.log)
@@ -30,7 +30,7 @@ func (n *Node) describer(s *Session) unixfs.Describer {
 			if !l.Cid.Defined() || !ending.MaySpare(l) || s.denied.Denies(l.Cid) {
 				continue
 			}
-			if _, err := s.store.Size(ctx, l.Cid); errors.Is(err, block.ErrNotFound) {
+			if _, err := s.blocks.Size(ctx, l.Cid); errors.Is(err, block.ErrNotFound) {
 				missing = append(missing, l.Cid)
 			}
 		}

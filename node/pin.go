@@ -13,8 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -39,8 +39,8 @@ type Pin struct {
 	Cid     cid.Cid   `json:"cid"`
 	Name    string    `json:"name,omitempty"`
 	Created time.Time `json:"created"`
-	// Private marks content whose audience Restore could not recover. It is neither announced nor served until it is
-	// pinned again.
+	// Private marks a pin that publishes nothing: one of private content, or of content whose audience Restore could not
+	// recover. Node.PinWithPrivate makes it public.
 	Private bool `json:"private,omitempty"`
 	// InPlace marks content that was added with AddOptions.InPlace, and not pinned since.
 	InPlace bool `json:"in_place,omitempty"`
@@ -77,9 +77,9 @@ const pinProgressInterval = 200 * time.Millisecond
 // root is renamed, unless name is empty. progress, if not nil, is called periodically by one goroutine, and not after
 // Pin returns. An interrupted Pin leaves a [Download]. Blocks that lie in place are copied into the repo.
 //
-// Pinned content is public. A path that begins at private content, such as a share, publishes its blocks on purpose.
-// Any other private block must also arrive from a public source, or the error is ErrPrivate. For a path that a
-// stranger has chosen, as by a name, use the Pin of [Node.Public].
+// A path that begins at private content, such as a share or a received ticket's, gets a private pin, which publishes
+// nothing. Any other pin is public: a private block that it links to must also arrive from a public source, or the error
+// is ErrPrivate. For a path that a stranger has chosen, as by a name, use the Pin of [Node.Public].
 func (n *Node) Pin(ctx context.Context, path unixfs.Path, name string, progress func(PinProgress)) (_ cid.Cid, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -148,7 +148,11 @@ func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, n
 	if err := checkPinName(name); err != nil {
 		return cid.Undef, err
 	}
-	return n.fetchAndKeep(ctx, call, path, here, progress, func(root cid.Cid) error {
+	kind := n.pinKindOf(ctx, path.Root)
+	return n.fetchAndKeep(ctx, call, kind.reader, path, here, progress, func(root cid.Cid) error {
+		if kind.private {
+			return n.putPrivatePin(ctx, root, name)
+		}
 		if err := n.putPin(ctx, root, name, false); err != nil {
 			return err
 		}
@@ -157,16 +161,15 @@ func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, n
 }
 
 // fetchAndKeep stores the DAG below path, and holds it until keep has made it a root.
-func (n *Node) fetchAndKeep(ctx context.Context, call *lifetime.Call, path unixfs.Path, here []cid.Cid, progress func(PinProgress), keep func(cid.Cid) error) (_ cid.Cid, err error) {
+func (n *Node) fetchAndKeep(ctx context.Context, call *lifetime.Call, reader access.Reader, path unixfs.Path, here []cid.Cid, progress func(PinProgress), keep func(cid.Cid) error) (_ cid.Cid, err error) {
 	var root cid.Cid
 	end := func() {}
 	defer func() { end() }()
 	outer := ctx
-	public := n.pinsInPublic(ctx, path.Root)
 	err = n.collector.WithRoom(ctx, func() error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		g := n.newSession(ctx, public)
+		g := n.newSession(ctx, reader)
 		var visited func(unixfs.Totals)
 		if progress != nil {
 			var stop func()
@@ -183,17 +186,8 @@ func (n *Node) fetchAndKeep(ctx context.Context, call *lifetime.Call, path unixf
 		}
 		return n.storeAll(ctx, g, root, visited)
 	})
-	if err != nil && public {
-		return cid.Undef, n.explainHidden(ctx, err)
-	}
 	if err != nil {
-		return cid.Undef, err
-	}
-
-	if !public && n.pinChoice != adapter.Unchecked {
-		if err := n.checkSource(ctx, path.Root, root); err != nil {
-			return cid.Undef, err
-		}
+		return cid.Undef, n.explainHidden(ctx, reader, err)
 	}
 	return root, keep(root)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -24,14 +25,13 @@ var errManyChanges = errors.New("too many changes")
 
 // fetchChanges stores the DAG below next, given that the one below old is stored. Each changed file is fetched as a
 // DAG of its own, so that followers form a swarm for it whichever version they come from.
-func (n *Node) fetchChanges(ctx context.Context, old, next cid.Cid) error {
+func (n *Node) fetchChanges(ctx context.Context, reader access.Reader, old, next cid.Cid) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
 	// Fetch the changed folders level by level, and collect the changed files. If there are too many changes, the whole
 	// DAG is fetched as one instead.
-	public := n.pinsInPublic(ctx, next)
-	folders, changes := n.newSession(ctx, public), 0
+	folders, changes := n.newSession(ctx, reader), 0
 	var files []cid.Cid
 	err := dag.Walker{Blocks: n.store, IsLeaf: n.files.IsLeaf}.Changes(ctx, old, next, func(level []cid.Cid) (below []cid.Cid, _ error) {
 		changes += len(level)
@@ -69,7 +69,7 @@ func (n *Node) fetchChanges(ctx context.Context, old, next cid.Cid) error {
 		fetches.Go(func() error {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
-			s := n.newSession(ctx, public)
+			s := n.newSession(ctx, reader)
 			s.FetchDAG(c, exchange.FetchOptions{})
 			return n.storeAll(ctx, s, c, nil)
 		})

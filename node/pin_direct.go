@@ -15,7 +15,7 @@ import (
 var ErrPinnedRecursively = errors.New("already pinned recursively")
 
 // PinDirect fetches one block and pins it without its links. On success the block and the pin are on disk. An existing
-// direct pin is renamed, unless name is empty. A later Pin of c replaces it. From the first direct pin on, builds
+// direct pin is renamed, unless name is empty. A later Pin of c replaces it. A private block is ErrPrivate. From the first direct pin on, builds
 // that lack them collect no garbage in the repo.
 func (n *Node) PinDirect(ctx context.Context, c cid.Cid, name string) error {
 	return n.do(ctx, "pin "+c.String(), func(ctx context.Context) error { return n.pinDirect(ctx, c, name) })
@@ -30,9 +30,9 @@ func (n *Node) pinDirect(ctx context.Context, c cid.Cid, name string) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	b, err := n.Session(ctx).Get(ctx, c)
+	b, err := n.newSession(ctx, n.pinReader()).Get(ctx, c)
 	if err != nil {
-		return err
+		return n.explainHidden(ctx, n.pinReader(), err)
 	}
 	if _, err := n.pins.Get(ctx, c); err == nil {
 		return ErrPinnedRecursively

@@ -12,8 +12,8 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/multiformats/go-multihash"
 
-	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -55,8 +55,8 @@ func followingPinOf(f pin.Following) FollowingPin {
 }
 
 // PinNewest fetches and pins the [Node.Newest] version of a live ticket or a name. From then on, also after a restart,
-// the pin moves to each new version once that is stored. It stays where it is when its ticket ends. Unlike Pin, it
-// never makes private content public. name and progress are those of Pin.
+// the pin moves to each new version once that is stored. It stays where it is when its ticket ends. It never
+// makes private content public. name and progress are those of Pin.
 func (n *Node) PinNewest(ctx context.Context, ref, name string, progress func(PinProgress)) (_ FollowingPin, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -77,7 +77,7 @@ func (n *Node) PinNewest(ctx context.Context, ref, name string, progress func(Pi
 	v, err := n.Newest(ctx, ref)
 	if err == nil {
 		f.Cid, f.Sequence = v.Cid, v.Sequence
-		_, err = n.readerFor(f).fetchAndKeep(ctx, call, unixfs.Path{Root: v.Cid}, nil, progress, func(cid.Cid) error { return n.putFollowing(ctx, f) })
+		_, err = n.fetchAndKeep(ctx, call, n.readerFor(f), unixfs.Path{Root: v.Cid}, nil, progress, func(cid.Cid) error { return n.putFollowing(ctx, f) })
 	}
 	if err != nil {
 		return FollowingPin{}, opError("pin "+r.label(), err)
@@ -87,11 +87,11 @@ func (n *Node) PinNewest(ctx context.Context, ref, name string, progress func(Pi
 }
 
 // readerFor keeps the owner of a name from publishing this node's private blocks by linking to them.
-func (n *Node) readerFor(f pin.Following) *Node {
-	if f.Private {
-		return adapterAPI{n}.Pinning(adapter.Unchecked)
+func (n *Node) readerFor(f pin.Following) access.Reader {
+	if f.Private || n.reader() != access.Owner {
+		return n.reader()
 	}
-	return adapterAPI{n}.Pinning(adapter.ChosenByStranger)
+	return access.PublicPin
 }
 
 func (n *Node) putFollowing(ctx context.Context, f pin.Following) error {
@@ -203,15 +203,13 @@ func (n *Node) move(ctx context.Context, f *pin.Following, to Version) error {
 	defer n.store.Hold(to.Cid)()
 	next := *f
 	next.Cid, next.Sequence = to.Cid, to.Sequence
-	err := n.collector.WithRoom(ctx, func() error { return n.readerFor(next).fetchChanges(ctx, f.Cid, to.Cid) })
-	if err != nil && !next.Private {
-		return n.explainHidden(ctx, err)
+	err := n.collector.WithRoom(ctx, func() error { return n.fetchChanges(ctx, n.readerFor(next), f.Cid, to.Cid) })
+	if err != nil {
+		return n.explainHidden(ctx, n.readerFor(next), err)
 	}
-	if err == nil {
-		err = n.putFollowing(ctx, next)
+	if err := n.putFollowing(ctx, next); err != nil {
+		return err
 	}
-	if err == nil {
-		*f = next
-	}
-	return err
+	*f = next
+	return nil
 }

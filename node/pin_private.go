@@ -3,24 +3,33 @@ package node
 import (
 	"context"
 	"errors"
-	"slices"
-	"sync"
 
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/adapter"
-	"github.com/p2pnode/p2pnode/internal/content/dag"
-	"github.com/p2pnode/p2pnode/node/internal/access/once"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// A pin makes all its blocks public, and a stranger may have chosen their links. So a pin takes a private block only
-// if the owner has named a root of the same origin, or if the same bytes arrive from a public source.
+// A public pin shows its blocks to everyone, and a stranger may have chosen their links. So it reads as a stranger would.
+// A private pin shows them to nobody, and reads as the owner. Only on the owner's command does a pin do both.
 
-// linkChecksMax is how many private blocks are checked at a time. A check may take a round trip.
-const linkChecksMax = 16
+// A pinKind says as whom a pin reads, and who may see what it keeps.
+type pinKind struct {
+	reader  access.Reader
+	private bool
+}
+
+// PinWithPrivate is like Pin, but publishes all private content that path leads or links to.
+func (n *Node) PinWithPrivate(ctx context.Context, path unixfs.Path, name string, progress func(PinProgress)) (cid.Cid, error) {
+	if n.life == nil {
+		return n.Pin(ctx, path, name, progress) // a zero Node has no views
+	}
+	return adapterAPI{n}.Pinning(adapter.Unchecked).Pin(ctx, path, name, progress)
+}
 
 // Pinning returns a view of the node whose Pin and UpdatePin know who has chosen their path.
 func (n adapterAPI) Pinning(choice adapter.PinChoice) *Node {
@@ -29,16 +38,69 @@ func (n adapterAPI) Pinning(choice adapter.PinChoice) *Node {
 	return view
 }
 
-// pinsInPublic reports whether the pin of a path that begins at start must read as a stranger would.
-func (n *Node) pinsInPublic(ctx context.Context, start cid.Cid) bool {
-	if n.isPublic(ctx) || n.pinChoice == adapter.ChosenByStranger {
-		return true
+// pinReader returns as whom a pin of this view reads, unless it is private.
+func (n *Node) pinReader() access.Reader {
+	if n.reader() != access.Owner || n.pinChoice == adapter.Unchecked {
+		return n.reader()
 	}
-	return n.pinChoice == adapter.ChosenByOwner && !n.holders.HasPrivateSource(start)
+	return access.PublicPin
 }
 
-// explainHidden tells the owner why a pin that reads in public has missed a block that is here.
-func (n *Node) explainHidden(ctx context.Context, err error) error {
+// pinKindOf returns the kind of a pin whose path begins at start. It is private if the owner has named private content.
+func (n *Node) pinKindOf(ctx context.Context, start cid.Cid) pinKind {
+	public, private := pinKind{reader: n.pinReader()}, pinKind{reader: access.Owner, private: true}
+	if public.reader != access.PublicPin || n.pinChoice != adapter.ChosenByOwner {
+		return public
+	}
+
+	status := n.access.SettledStatus(ctx, start)
+	switch {
+	case status.Public && n.hasPublicPin(ctx, start):
+		return pinKind{reader: access.Owner} // it is published already, and its lost blocks may need a ticket
+	case status.Public:
+		return public
+	case n.holders.ProvenRoot(start):
+		return private
+	case status.Origin == access.Unlabelled || n.hasPublicSource(ctx, start, status.Origin):
+		return public
+	}
+	return private
+}
+
+func (n *Node) hasPublicPin(ctx context.Context, root cid.Cid) bool {
+	p, err := n.pins.Get(ctx, root)
+	return err == nil && !p.Private
+}
+
+// hasPublicSource reports whether a stranger could read a labelled block. Peers are asked only if its origin is lost,
+// since that CID may well be public.
+func (n *Node) hasPublicSource(ctx context.Context, c cid.Cid, origin access.Origin) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if origin != access.Withheld && origin != access.Doubted {
+		ctx = LocalOnly(ctx)
+	}
+	_, err := n.newSession(ctx, access.PublicPin).Get(ctx, c)
+	return err == nil
+}
+
+// putPrivatePin records the private pin of a DAG that is here. Like a share, it hides the blocks that were cached before.
+func (n *Node) putPrivatePin(ctx context.Context, root cid.Cid, name string) error {
+	if err := n.upgrade(); err != nil {
+		return err
+	}
+	if err := n.access.Protect(ctx, root); err != nil {
+		return err
+	}
+	if err := n.pins.PutPrivate(ctx, root, name); err != nil {
+		return err
+	}
+	_ = n.downloads.Remove(ctx, root) // usually there is none
+	return nil
+}
+
+// explainHidden tells the owner why a public pin has missed a block that is here.
+func (n *Node) explainHidden(ctx context.Context, reader access.Reader, err error) error {
 	var missing cid.Cid
 	if e, ok := errors.AsType[*exchange.NotFoundError](err); ok {
 		missing = e.Cid
@@ -49,90 +111,26 @@ func (n *Node) explainHidden(ctx context.Context, err error) error {
 	}
 
 	ctx = context.WithoutCancel(ctx) // the search may have used up its time
-	if n.isPublic(ctx) || !missing.Defined() || !n.holders.Hides(ctx, missing) {
+	if reader != access.PublicPin || !missing.Defined() || !n.access.For(reader).Hides(ctx, missing) {
 		return err
 	}
 	return n.holders.RefuseLink(ctx, missing)
 }
 
-// checkSource checks the stored DAG below root, to which the owner has named a path from the private block start.
-func (n *Node) checkSource(ctx context.Context, start, root cid.Cid) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	public := n.newSession(ctx, true)
-	hasPublicSource := func(c cid.Cid) bool {
-		_, err := public.Get(ctx, c)
-		return err == nil
-	}
-
-	source := n.holders.SourceOf(ctx, start)
-	isForeign := once.Value(func() bool { return source.Unknown && hasPublicSource(start) })
-	return n.checkLinks(ctx, root, func(c cid.Cid) bool {
-		if c == start {
-			return true
-		}
-		sameOrigin := source.Includes(c) && !isForeign()
-		return sameOrigin || hasPublicSource(c)
-	})
-}
-
-// checkImported checks a stored DAG whose only public source are the blocks that were written under a lease. Its root
+// checkWritten checks a stored DAG whose only public source are the blocks that were written under a lease. Its root
 // gets no exception, since an archive's author has named it.
-func (n *Node) checkImported(ctx context.Context, root cid.Cid, written *retain.Lease) error {
-	if n.isPublic(ctx) {
-		return nil // this view reads no hidden block
+func (n *Node) checkWritten(ctx context.Context, root cid.Cid, written *retain.Lease) error {
+	if n.pinReader() != access.PublicPin {
+		return nil // a visitor has read no hidden block
 	}
 	return n.checkLinks(ctx, root, func(c cid.Cid) bool { return n.store.Leased(written, c) })
 }
 
-// checkLinks fails with ErrPrivate unless mayPublish accepts each hidden block below root.
-//
-// It goes level by level, because mayPublish may name a block to peers, who must not learn the links of a refused node.
-// It compares whole CIDs, because a forged link can hide a real one from a dag.Set.
-func (n *Node) checkLinks(ctx context.Context, root cid.Cid, mayPublish func(cid.Cid) bool) error {
-	if n.access.Empty() {
-		return nil
+// checkLinks fails with ErrPrivate if the stored DAG below root has a private block that the caller has not supplied.
+func (n *Node) checkLinks(ctx context.Context, root cid.Cid, supplied func(cid.Cid) bool) error {
+	hidden, err := n.access.FindUnsupplied(ctx, root, supplied)
+	if err != nil || !hidden.Defined() {
+		return err
 	}
-	walker := dag.Walker{Blocks: n.store, IsLeaf: n.files.IsLeaf}
-	seen := cid.NewSet()
-	for level := []cid.Cid{root}; len(level) > 0; {
-		if err := n.checkLevel(ctx, level, mayPublish); err != nil {
-			return err
-		}
-
-		var next []cid.Cid
-		for _, c := range level {
-			node, err := walker.Load(ctx, c)
-			if err != nil {
-				return err
-			}
-			for _, link := range node.Links {
-				publicLeaf := link.Cid.Type() == cid.Raw && !n.access.Hidden(ctx, link.Cid)
-				if !publicLeaf && seen.Visit(link.Cid) {
-					next = append(next, link.Cid)
-				}
-			}
-		}
-		level = next
-	}
-	return nil
-}
-
-func (n *Node) checkLevel(ctx context.Context, level []cid.Cid, mayPublish func(cid.Cid) bool) error {
-	hidden := slices.DeleteFunc(slices.Clone(level), func(c cid.Cid) bool {
-		_, inline := block.Inline(c)
-		return inline || !n.access.Hidden(ctx, c)
-	})
-	for batch := range slices.Chunk(hidden, linkChecksMax) {
-		accepted := make([]bool, len(batch))
-		var checks sync.WaitGroup
-		for i, c := range batch {
-			checks.Go(func() { accepted[i] = mayPublish(c) })
-		}
-		checks.Wait()
-		if i := slices.Index(accepted, false); i >= 0 {
-			return n.holders.RefuseLink(context.WithoutCancel(ctx), batch[i])
-		}
-	}
-	return nil
+	return n.holders.RefuseLink(ctx, hidden)
 }

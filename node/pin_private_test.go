@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -65,19 +64,21 @@ func TestForeignLinksPublishNoShare(t *testing.T) {
 	path := unixfs.Path{Root: record.Cid()}
 
 	for way, err := range map[string]error{
-		"pin":                   errorOf(n.Pin(ctx, path, "", nil)),
-		"pin of an inline root": errorOf(n.Pin(ctx, unixfs.Path{Root: inline}, "", nil)),
-		"pin of a path":         errorOf(n.Pin(ctx, unixfs.Path{Root: record.Cid(), Segments: []string{"see"}}, "", nil)),
-		"pin of a name":         errorOf(adapter.Of(n).Pinning(adapter.ChosenByStranger).Pin(ctx, unixfs.Path{Root: salary}, "", nil)),
-		"update":                errorOf(n.UpdatePin(ctx, earlier, path, nil)),
-		"import":                errorOf(n.ImportCAR(ctx, archiveOf(t, record.Cid(), record))),
-		"import of a header":    errorOf(n.ImportCAR(ctx, archiveOf(t, salary))),
-		"block writer":          writer.Pin(ctx, "", record.Cid()),
+		"pin":                    errorOf(n.Pin(ctx, path, "", nil)),
+		"pin of an inline root":  errorOf(n.Pin(ctx, unixfs.Path{Root: inline}, "", nil)),
+		"pin of a path":          errorOf(n.Pin(ctx, unixfs.Path{Root: record.Cid(), Segments: []string{"see"}}, "", nil)),
+		"pin of a name":          errorOf(adapter.Of(n).Pinning(adapter.ChosenByStranger).Pin(ctx, unixfs.Path{Root: salary}, "", nil)),
+		"update":                 errorOf(n.UpdatePin(ctx, earlier, path, nil)),
+		"import":                 errorOf(n.ImportCAR(ctx, archiveOf(t, record.Cid(), record))),
+		"import of a header":     errorOf(n.ImportCAR(ctx, archiveOf(t, salary))),
+		"direct pin":             n.PinDirect(ctx, salary, ""),
+		"block writer of a file": writer.Pin(ctx, "", salary),
+		"block writer":           writer.Pin(ctx, "", record.Cid()),
 	} {
 		if !errors.Is(err, node.ErrPrivate) {
 			t.Fatalf("%s: got %v, want ErrPrivate", way, err)
 		}
-		for _, want := range []string{`"contracts"`, share.String(), "p2pnode pin add " + salary.String()} {
+		for _, want := range []string{`"contracts"`, share.String(), "p2pnode pin add --with-private " + salary.String()} {
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %q lacks %s", way, err, want)
 			}
@@ -97,9 +98,9 @@ func TestForeignLinksPublishNoShare(t *testing.T) {
 	}
 
 	// The error's command publishes that file alone, and a path into the share another.
-	must.Get(n.Pin(ctx, unixfs.Path{Root: salary}, "", nil))
+	must.Get(n.PinWithPrivate(ctx, unixfs.Path{Root: salary}, "", nil))
 	must.Get(n.Pin(ctx, path, "", nil))
-	other := must.Get(n.Pin(ctx, unixfs.Path{Root: share, Segments: []string{"other.txt"}}, "", nil))
+	other := must.Get(n.PinWithPrivate(ctx, unixfs.Path{Root: share, Segments: []string{"other.txt"}}, "", nil))
 	for c, want := range map[cid.Cid]bool{salary: true, other: true, share: false} {
 		if got := isPublic(t, n, c); got != want {
 			t.Errorf("%s is public: got %t, want %t", c, got, want)
@@ -134,8 +135,9 @@ func TestRestoredArchivePublishesNoShare(t *testing.T) {
 	// The archive's private pin keeps the block of an ended share, but gives no right to it.
 	must.Get(old.Restore(t.Context(), []string{file}, node.RestoreOptions{}))
 	must.Succeed(t, old.Unshare(t.Context(), salary))
-	if err := errorOf(old.Pin(t.Context(), unixfs.Path{Root: inner.Cid()}, "", nil)); !errors.Is(err, node.ErrPrivate) {
-		t.Errorf("pin: got %v, want ErrPrivate", err)
+	must.Get(old.Pin(t.Context(), unixfs.Path{Root: inner.Cid()}, "", nil))
+	if isPublic(t, old, salary) {
+		t.Error("a pin of the archive's record has published the share")
 	}
 }
 
@@ -144,38 +146,32 @@ func TestSharedFileIsNoRootOfItsShare(t *testing.T) {
 	n := online(t, node.Options{Offline: true})
 	record := recordOf(cidOfText(t, n, "salary"))
 	addTexts(t, n, sharedAs("mail"), "salary", string(record.RawData()))
-	if err := errorOf(n.Pin(t.Context(), unixfs.Path{Root: record.Cid()}, "", nil)); !errors.Is(err, node.ErrPrivate) {
-		t.Errorf("got %v, want ErrPrivate", err)
+	must.Get(n.Pin(t.Context(), unixfs.Path{Root: record.Cid()}, "", nil))
+	if isPublic(t, n, cidOfText(t, n, "salary")) {
+		t.Error("a pin of a shared record has published the file that it links to")
 	}
 }
 
-func TestPinTrustsOnlyAProvenIssuer(t *testing.T) {
+func TestPinKeepsAShareAndItsPartsPrivate(t *testing.T) {
 	t.Parallel()
-	ctx, o := t.Context(), node.Options{Repo: t.TempDir()}
-	n, ann, forger := online(t, o), online(t, node.Options{}), online(t, node.Options{})
-	receiveAsAnns := func(from *node.Node, texts ...string) unixfs.Path {
-		path := unixfs.Path{Root: addTexts(t, from, sharedAs("gift"), texts...)}
-		given := parsed(t, must.Get(from.Ticket(ctx, path.Root)))
-		given.Peer.ID = ann.ID()
-		must.Succeed(t, n.Connect(ctx, from.Addrs()[0]))
-		must.Get(n.OpenTicket(ctx, given.String()))
-		must.Succeed(t, n.ExportCAR(ctx, path, io.Discard))
-		for _, c := range family(t, from, path.Root) {
-			awaitStored(t, n, c)
-		}
-		return path
-	}
-	receiveAsAnns(ann, "unchanged", "secret")
-	second := receiveAsAnns(ann, "unchanged", "new")
-	must.Succeed(t, ann.Close())
-	bait := receiveAsAnns(forger, "secret")
+	ctx, n := t.Context(), online(t, node.Options{Offline: true})
+	share, salary := addTexts(t, n, sharedAs("contracts"), "salary", "other"), cidOfText(t, n, "salary")
+	must.Get(n.Pin(ctx, unixfs.Path{Root: share, Segments: []string{"salary.txt"}}, "", nil))
+	must.Get(n.Pin(ctx, unixfs.Path{Root: share}, "kept", nil))
+	must.Succeed(t, n.Unshare(ctx, share))
+	must.Get(n.GC(ctx, node.GCOptions{}))
 
-	must.Succeed(t, n.Close())
-	o.Offline = true
-	n = online(t, o)
-	must.Succeed(t, errorOf(n.Pin(ctx, second, "", nil)))
-	if err := errorOf(n.Pin(ctx, bait, "", nil)); !errors.Is(err, node.ErrPrivate) {
-		t.Errorf("got %v, want ErrPrivate", err)
+	for _, c := range []cid.Cid{share, salary} {
+		must.Get(n.Local().Get(ctx, c))
+		if p := must.Get(adapter.Of(n).FindPin(ctx, c)); !p.Private || isPublic(t, n, c) {
+			t.Errorf("%+v is public", p)
+		}
+	}
+
+	must.Get(n.PinWithPrivate(ctx, unixfs.Path{Root: share}, "", nil))
+	must.Get(n.Pin(ctx, unixfs.Path{Root: share}, "", nil))
+	if p := must.Get(adapter.Of(n).FindPin(ctx, share)); p.Private || p.Name != "kept" || !isPublic(t, n, salary) {
+		t.Errorf("%+v is not published under its name", p)
 	}
 }
 
@@ -187,25 +183,27 @@ func TestEmptyFileOfAShareStopsNoPin(t *testing.T) {
 	must.Succeed(t, errorOf(n.Pin(t.Context(), unixfs.Path{Root: site}, "", nil)))
 }
 
-// The pin of a received folder takes a file that a share has too only from a sender that has its bytes.
+// The pin of a received folder publishes nothing, and goes on seeding to the ticket's holders.
 func TestPinOfAReceivedFolder(t *testing.T) {
 	t.Parallel()
-	ctx, n, sender := t.Context(), online(t, node.Options{}), online(t, node.Options{})
-	addTexts(t, n, sharedAs("notes"), "licence", "secret")
-	open := func(texts ...string) unixfs.Path {
-		root := addTexts(t, sender, sharedAs("gift"), texts...)
-		must.Get(n.OpenTicket(ctx, must.Get(sender.Ticket(ctx, root))))
-		must.Get(n.Session(ctx).Get(ctx, root))
-		awaitStored(t, n, root)
-		return unixfs.Path{Root: root}
-	}
-	must.Succeed(t, errorOf(n.Pin(ctx, open("licence", "photo"), "", nil)))
-
-	bait := open("secret")
+	ctx, n, sender, second := t.Context(), online(t, node.Options{}), online(t, node.Options{}), online(t, node.Options{})
+	cached := addText(t, n, "licence", node.AddOptions{NoPin: true})
+	root := addTexts(t, sender, sharedAs("gift"), "licence", "photo")
+	text, photo := must.Get(sender.Ticket(ctx, root)), cidOfText(t, n, "photo")
+	must.Get(n.OpenTicket(ctx, text))
+	must.Get(n.Pin(ctx, unixfs.Path{Root: root}, "", nil))
 	must.Succeed(t, sender.Close())
-	if err := errorOf(n.Pin(ctx, bait, "", nil)); !errors.Is(err, node.ErrPrivate) {
-		t.Errorf("got %v, want ErrPrivate", err)
+	must.Get(n.GC(ctx, node.GCOptions{}))
+
+	for _, c := range []cid.Cid{root, photo, cached} {
+		must.Get(n.Local().Get(ctx, c))
+		if isPublic(t, n, c) {
+			t.Errorf("%s is public", c)
+		}
 	}
+	must.Succeed(t, second.Connect(ctx, n.Addrs()[0]))
+	must.Get(second.OpenTicket(ctx, text))
+	must.Get(second.Session(ctx).Get(ctx, root))
 }
 
 func TestPublicCopyLastsLikeACachedBlock(t *testing.T) {

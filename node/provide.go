@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
 // provider keeps the journal of provider records. Without a network they wait
@@ -39,7 +40,7 @@ func (n *Node) ProvideAll(ctx context.Context, cids []cid.Cid) error {
 			if _, err := n.store.Size(ctx, c); err != nil {
 				return fmt.Errorf("provide %s: %w", c, err)
 			}
-			if n.access.Private(ctx, c) {
+			if n.access.For(access.Announcement).Hides(ctx, c) {
 				return fmt.Errorf("provide %s: %w", c, ErrPrivate)
 			}
 			if err := n.denylists.CheckPath(c, ""); err != nil {
@@ -65,7 +66,7 @@ func (n *Node) provide(ctx context.Context, roots ...cid.Cid) error {
 				ticketed, _ := n.holders.Advertises(ctx, c) // reconcileProvided tries again
 				return !ticketed
 			}
-			return n.access.Private(ctx, c)
+			return n.access.For(access.Announcement).Hides(ctx, c)
 		})
 		return n.provider.Provide(ctx, public...)
 	})
@@ -82,7 +83,7 @@ func (n *Node) withdrawContent(ctx context.Context) error {
 
 // collected drops the provider records and labels of blocks that were removed.
 func (n *Node) collected(ctx context.Context) {
-	if err := n.hideSurvivors(ctx); err != nil && ctx.Err() == nil {
+	if err := n.access.HideSurvivors(ctx); err != nil && ctx.Err() == nil {
 		n.log.Warn("cannot drop the public copies of private blocks", "err", err)
 	}
 	n.reconcileProvided(ctx)
@@ -125,7 +126,7 @@ func (n *Node) pruneProvided(ctx context.Context, cids []cid.Cid) {
 func (n *Node) has(ctx context.Context, c cid.Cid) (bool, error) {
 	_, err := n.files.Known().Size(ctx, c)
 	if !errors.Is(err, block.ErrNotFound) {
-		return err == nil && !n.noProvide && !n.access.Private(ctx, c) && !n.denylists.Denies(c), err
+		return err == nil && !n.noProvide && !n.access.For(access.Announcement).Hides(ctx, c) && !n.denylists.Denies(c), err
 	}
 	if n.isRelayKey(c) {
 		return true, nil

@@ -1,13 +1,12 @@
 package node
 
 import (
-	"context"
-
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
 // Public returns a view of the node for reads on behalf of untrusted clients, such as a public gateway's. Its
-// sessions, files, pins, exports, block lists and provider lookups treat private blocks as missing, under any context.
+// sessions, files, pins, exports, block lists and provider lookups treat private blocks as missing.
 // They ask peers for such a block by its CID, and get it only from one that would send it to anyone.
 //
 // In all else the view is the node itself: it has the same tickets, documents, keys and backups, and closing either
@@ -24,16 +23,13 @@ func (n *Node) newView() *Node {
 	return &view
 }
 
-type publicOnlyKey struct{}
-
-// PublicOnly returns a context under which a node, and the Get of its Local, act like those of [Node.Public].
-//
-// Deprecated: Use [Node.Public], whose rule a fresh context cannot drop.
-func PublicOnly(ctx context.Context) context.Context {
-	return context.WithValue(ctx, publicOnlyKey{}, true)
+// reader returns the party for which this view of the node reads.
+func (n *Node) reader() access.Reader {
+	if n.public {
+		return access.Visitor
+	}
+	return access.Owner
 }
 
-func isPublicOnly(ctx context.Context) bool { return ctx.Value(publicOnlyKey{}) != nil }
-
-// isPublic reports whether a call serves a stranger. Inner packages get the answer as an argument.
-func (n *Node) isPublic(ctx context.Context) bool { return n.public || isPublicOnly(ctx) }
+// blocks returns the store as that party sees it.
+func (n *Node) blocks() access.View { return n.access.For(n.reader()) }

@@ -2,7 +2,6 @@ package node_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"slices"
@@ -19,26 +18,11 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// eachPublicWay runs a test with the public view under a plain context, and with the node under PublicOnly.
-func eachPublicWay(t *testing.T, test func(*testing.T, context.Context, func(*node.Node) *node.Node)) {
-	t.Parallel()
-	t.Run("view", func(t *testing.T) {
-		t.Parallel()
-		test(t, t.Context(), (*node.Node).Public)
-	})
-	t.Run("context", func(t *testing.T) {
-		t.Parallel()
-		test(t, node.PublicOnly(t.Context()), func(n *node.Node) *node.Node { return n })
-	})
-}
-
 // A read for the public finds a private block as little as one that no peer has, even at a receiver whose source would
 // serve it, and public blocks as usual.
-func TestPublicOnly(t *testing.T) {
-	eachPublicWay(t, testPublicFetch)
-}
-
-func testPublicFetch(t *testing.T, ctx context.Context, view func(*node.Node) *node.Node) {
+func TestPublicFetch(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
 	issuer, receiver := online(t, node.Options{}), online(t, node.Options{})
 	root := parsed(t, shared(t, issuer, randomBytes(1, 2<<20), node.ShareOptions{})).Root
 	text, err := issuer.Ticket(t.Context(), root)
@@ -49,43 +33,44 @@ func testPublicFetch(t *testing.T, ctx context.Context, view func(*node.Node) *n
 	must.Succeed(t, err)
 	public, err := issuer.Add(t.Context(), bytes.NewReader(randomBytes(2, 100)), node.AddOptions{})
 	must.Succeed(t, err)
-	if _, err := view(issuer).Local().Get(ctx, root); !errors.Is(err, block.ErrNotFound) {
+	if _, err := issuer.Public().Local().Get(ctx, root); !errors.Is(err, block.ErrNotFound) {
 		t.Errorf("local: %v", err)
 	}
 	awaitStored(t, receiver, root)
 	for _, c := range family(t, issuer, root)[:2] {
-		_, err := view(receiver).Session(ctx).Get(ctx, c)
+		_, err := receiver.Public().Session(ctx).Get(ctx, c)
 		if missing, ok := errors.AsType[*exchange.NotFoundError](err); !ok || missing.Cid != c {
 			t.Errorf("%s: %v", c, err)
 		}
 	}
-	_, err = view(receiver).Session(ctx).Get(ctx, public.Cid)
+	_, err = receiver.Public().Session(ctx).Get(ctx, public.Cid)
 	must.Succeed(t, err)
 }
 
-func TestPublicCallsMissPrivateBlocks(t *testing.T) { eachPublicWay(t, testPublicCalls) }
-
 func errorOf[T any](_ T, err error) error { return err }
 
-func testPublicCalls(t *testing.T, ctx context.Context, view func(*node.Node) *node.Node) {
+func TestPublicCallsMissPrivateBlocks(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
 	owner := online(t, node.Options{Offline: true})
-	n := view(owner)
+	n := owner.Public()
 	private := must.Get(owner.Add(t.Context(), bytes.NewReader(randomBytes(1, 100)), node.AddOptions{Share: &node.ShareOptions{}})).Cid
 	public := must.Get(owner.Add(t.Context(), bytes.NewReader(randomBytes(2, 100)), node.AddOptions{})).Cid
 	path, w := unixfs.Path{Root: private}, n.NewBlockWriter()
 	defer w.Close()
 	for name, err := range map[string]error{
-		"Session, with a fresh context": errorOf(n.Session(ctx).Get(t.Context(), private)),
-		"Get":                           errorOf(n.Get(ctx, path)),
-		"OpenFile":                      errorOf(n.OpenFile(ctx, path)),
-		"FS":                            errorOf(n.FSContext(ctx, private).Open(".")),
-		"Assemble":                      errorOf(adapter.Of(n).Assemble(ctx, path)),
-		"ExportCAR":                     n.ExportCAR(ctx, path, io.Discard),
-		"Pin":                           errorOf(n.Pin(ctx, path, "", nil)),
-		"UpdatePin":                     errorOf(n.UpdatePin(ctx, public, path, nil)),
-		"PinDirect":                     n.PinDirect(ctx, private, ""),
-		"BlockWriter.Pin":               w.Pin(ctx, "", private),
-		"RemoveBlocks":                  must.Get(n.RemoveBlocks(ctx, []cid.Cid{private}))[0],
+		"Session":         errorOf(n.Session(ctx).Get(t.Context(), private)),
+		"Get":             errorOf(n.Get(ctx, path)),
+		"OpenFile":        errorOf(n.OpenFile(ctx, path)),
+		"FS":              errorOf(n.FSContext(ctx, private).Open(".")),
+		"Assemble":        errorOf(adapter.Of(n).Assemble(ctx, path)),
+		"ExportCAR":       n.ExportCAR(ctx, path, io.Discard),
+		"Pin":             errorOf(n.Pin(ctx, path, "", nil)),
+		"PinWithPrivate":  errorOf(n.PinWithPrivate(ctx, path, "", nil)),
+		"UpdatePin":       errorOf(n.UpdatePin(ctx, public, path, nil)),
+		"PinDirect":       n.PinDirect(ctx, private, ""),
+		"BlockWriter.Pin": w.Pin(ctx, "", private),
+		"RemoveBlocks":    must.Get(n.RemoveBlocks(ctx, []cid.Cid{private}))[0],
 	} {
 		if !errors.Is(err, block.ErrNotFound) {
 			t.Errorf("%s: got %v, want the block to be absent", name, err)

@@ -53,8 +53,7 @@ func (n *Node) routers() []*delegated.Router {
 // attachments from there; this also covers a private CID that the owner names.
 func (n *Node) withholds(c cid.Cid) bool {
 	_, unlisted := n.holders.Unlisted(c)
-	secret := unlisted && !n.holders.Sought(c)
-	return secret || n.denylists.Denies(c)
+	return unlisted || n.denylists.Denies(c)
 }
 
 // publicRouter searches the DHT and the delegated routers at once.
@@ -106,8 +105,8 @@ func (f finderFunc) FindProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer
 
 // providersOf is the search of FindProviders.
 func (n *Node) providersOf(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
-	n.access.Private(ctx, c) // waits until the labels know whether a pin makes it public
-	if !n.isPublic(ctx) {
+	n.access.SettledStatus(ctx, c) // waits until the labels know whether a pin makes it public
+	if !n.public {
 		return publicRouter{n, finderFunc(n.holders.Providers), n.routers()}.FindProviders(ctx, c)
 	}
 	if n.denylists.Denies(c) { // a random key has no providers either, and takes as long
@@ -139,7 +138,7 @@ func (n adapterAPI) LocatePeer(ctx context.Context, id peer.ID) (_ peer.AddrInfo
 		return cloneAddrs(peer.AddrInfo{ID: id, Addrs: n.host.Addrs()}), nil
 	}
 	router := publicRouter{node: n.Node}
-	if !n.isPublic(ctx) {
+	if !n.public {
 		router.routers = n.routers()
 	}
 	for p, err := range router.FindPeer(ctx, id) {

@@ -18,10 +18,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/tracing"
 	"github.com/p2pnode/p2pnode/internal/content/denylist"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
-	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -30,16 +29,20 @@ import (
 // blocks. It lives until its context ends.
 type Session struct {
 	life    *lifetime.Lifetime // of the node
-	store   *retain.Store
-	labels  *labels.Labels
-	holders *holders.Holders
+	blocks  access.View        // all reads go through it
+	store   writeOnly
+	labels  *access.Blocks
 	denied  *denylist.Lists
 	network *holders.Reader          // nil when offline
 	screen  *neighbours.Screen       // may be nil
-	public  bool                     // see Node.Public
-	owners  bool                     // its errors go to the owner although it is public, and may name files
 	dag     atomic.Pointer[dagFetch] // to be fetched as such once a block is missing
 	trace   *tracing.Fetch           // nil unless the request is traced
+}
+
+// writeOnly is the part of the store that shows no block.
+type writeOnly interface {
+	block.Putter
+	Hold(root cid.Cid) (release func())
 }
 
 // dagFetch is a DAG that is fetched as such, and not block by block.
@@ -54,21 +57,27 @@ var (
 )
 
 // Session starts a fetch that lives until ctx ends.
-func (n *Node) Session(ctx context.Context) *Session { return n.newSession(ctx, n.isPublic(ctx)) }
+func (n *Node) Session(ctx context.Context) *Session { return n.newSession(ctx, n.reader()) }
 
-func (n *Node) newSession(ctx context.Context, public bool) *Session {
-	s := &Session{life: n.life, store: n.store, labels: n.access, holders: n.holders, denied: n.denylists, trace: n.tracer.NewFetch(ctx)}
-	s.public = public
-	s.owners = !n.isPublic(ctx)
+func (n *Node) newSession(ctx context.Context, reader access.Reader) *Session {
+	s := n.localSession(reader)
+	s.trace = n.tracer.NewFetch(ctx)
 	if n.exchange != nil && !isLocalOnly(ctx) {
 		var observe func(peer.ID, cid.Cid, int)
 		if s.trace != nil {
 			observe = s.trace.Received
 		}
-		s.network, s.screen = n.holders.NewReader(ctx, s.public, observe), n.neighbours
+		s.network, s.screen = n.holders.NewReader(ctx, s.blocks, observe), n.neighbours
 	}
 	return s
 }
+
+func (n *Node) localSession(reader access.Reader) *Session {
+	return &Session{life: n.life, blocks: n.access.For(reader), store: n.store, labels: n.access, denied: n.denylists}
+}
+
+// isOwners reports whether the session reads for the owner, and not for a stranger.
+func (s *Session) isOwners() bool { return s.blocks.Reader() == access.Owner }
 
 // Get returns the block. A corrupt stored block is fetched again like a missing one.
 func (s *Session) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
@@ -136,19 +145,13 @@ func (s *Session) local(ctx context.Context, c cid.Cid) (block.Block, error) {
 		return b, nil
 	}
 	s.begins(c)
-	b, err := s.store.Get(ctx, c)
-	// hides is asked last, since a block gets its label before it is stored. A path must not reach a gateway's client.
-	forStranger := (s.public && !s.owners) || isPublicOnly(ctx)
-	if s.hides(ctx, c) || (forStranger && errors.As(err, new(*inplace.FileError))) {
-		return block.Block{}, &block.NotFoundError{Cid: c}
-	}
-	return b, err
+	return s.blocks.Get(ctx, c)
 }
 
 // emptyNode returns the block of c if that needs no source: the empty directory, and in public the empty file too.
 // Many shares have one, and that must not make a pin of other content depend on the network.
 func (s *Session) emptyNode(c cid.Cid) (block.Block, bool) {
-	if b, ok := unixfs.EmptyDir(c); ok || !s.public {
+	if b, ok := unixfs.EmptyDir(c); ok || s.isOwners() {
 		return b, ok
 	}
 	var emptyFile []byte
@@ -165,16 +168,10 @@ func (s *Session) storeEmpty(ctx context.Context, b block.Block) (block.Block, e
 	if err := s.store.Put(ctx, b); err != nil && !errors.Is(err, ErrReadOnly) {
 		return block.Block{}, fmt.Errorf("store an empty file or directory: %w", err)
 	}
-	if s.public {
+	if !s.isOwners() {
 		_ = s.labels.AddPublicCopy(ctx, b.Cid()) // or the next read does
 	}
 	return b, nil
-}
-
-// hides reports whether a block is kept from this reader: see Node.Public, and BlockWriter.Flush for the exception.
-func (s *Session) hides(ctx context.Context, c cid.Cid) bool {
-	public := s.public || (s.network == nil && isPublicOnly(ctx))
-	return public && s.holders.Hides(ctx, c) && !s.store.InGrace(c)
 }
 
 // FetchDAG declares that Get will be called for the DAG below root. At the first missing block, the DAG is fetched as
@@ -192,7 +189,7 @@ func (s *Session) FetchDAG(root cid.Cid, o exchange.FetchOptions) {
 // Hold protects the present and future blocks below root from garbage collection and eviction until release is
 // called. It fetches nothing. File and Tree hold their own blocks.
 func (s *Session) Hold(root cid.Cid) (release func()) {
-	if s.store == nil {
+	if s.life == nil {
 		return func() {}
 	}
 	return s.store.Hold(root)
@@ -237,7 +234,7 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	defer call.End(nil)
 	var missing []cid.Cid
 	for _, c := range cids {
-		if _, err := s.store.Size(ctx, c); (errors.Is(err, block.ErrNotFound) || s.hides(ctx, c)) && !s.denied.Denies(c) {
+		if _, err := s.blocks.Size(ctx, c); errors.Is(err, block.ErrNotFound) && !s.denied.Denies(c) {
 			missing = append(missing, c)
 		}
 	}
@@ -265,9 +262,7 @@ func (s *Session) flush(ctx context.Context) error {
 }
 
 // Local returns a Getter that never uses the network. It is a *Session.
-func (n *Node) Local() block.Getter {
-	return &Session{life: n.life, store: n.store, labels: n.access, holders: n.holders, denied: n.denylists, public: n.public}
-}
+func (n *Node) Local() block.Getter { return n.localSession(n.reader()) }
 
 // resolve resolves a path, and announces that the DAG at its end will be fetched in the given order.
 func (s *Session) resolve(ctx context.Context, path unixfs.Path, o exchange.FetchOptions) (unixfs.Link, error) {

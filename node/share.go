@@ -10,8 +10,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -23,15 +23,16 @@ var (
 	// ErrSharesMax means that there are too many shares.
 	ErrSharesMax = share.ErrSharesMax
 	// ErrPrivate means that a call would reveal a private block to peers without a ticket.
-	ErrPrivate = labels.ErrPrivate
+	ErrPrivate = access.ErrPrivate
 )
 
 // sharing is the part of a Node that issues and opens tickets, and controls access to blocks.
 type sharing struct {
-	access    *labels.Labels
-	shares    *share.Set
-	holders   *holders.Holders
-	outdating *outdating // shared with the views of Public
+	access     *access.Blocks
+	peerBlocks *access.Served // nil when offline
+	shares     *share.Set
+	holders    *holders.Holders
+	outdating  *outdating // shared with the views of Public
 	routing
 }
 
@@ -81,15 +82,16 @@ type Share struct {
 
 // openShares opens the private blocks' labels and the tickets.
 func (n *Node) openShares(ctx context.Context) (err error) {
-	n.access, err = labels.Open(ctx, labels.Options{State: n.state, Store: n.files.Known(), IsLeaf: n.files.IsLeaf, Indexes: n.indexes,
-		Counts: n.collector.Counts(), Changed: n.accessChanged})
+	n.access, err = access.Open(ctx, access.Options{State: n.state, Collector: n.collector, Known: n.files.Known(), Copy: n.files.Copy,
+		IsLeaf: n.files.IsLeaf, Indexes: n.indexes, Changed: n.accessChanged})
 	if err != nil {
 		return err
 	}
 
 	// The holders and the shares need each other. The holders open first, and reach the shares through a function.
-	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.files.Known(), Labels: n.access, Life: n.life, Logger: n.log,
-		IsLeaf: n.files.IsLeaf, Denies: n.denylists.Denies, Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
+	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.files.Known(), Blocks: n.access, Life: n.life, Logger: n.log,
+		IsLeaf: n.files.IsLeaf, Denies: n.denylists.Denies, Keeps: n.keeps,
+		Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
 	if err != nil {
 		return err
 	}
@@ -121,6 +123,11 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 	n.outdating = &outdating{published: make(chan struct{}, 1)}
 	n.background("old versions", n.runOutdating)
 	return nil
+}
+
+// keeps reports whether a root is pinned, or an unfinished download.
+func (n *Node) keeps(ctx context.Context, root cid.Cid) bool {
+	return n.pins.Has(ctx, root) || n.downloads.Has(ctx, root)
 }
 
 // accessChanged applies a change of the private blocks to running transfers and provider records.

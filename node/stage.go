@@ -8,7 +8,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
 // Stage calls f with a Putter for blocks that a root is about to reach. They are on disk when Put returns, and safe
@@ -50,9 +50,9 @@ func (n *Node) dropPrivateGarbage(ctx context.Context, blocks []block.Block) (er
 	}
 	defer call.End(&err)
 	for _, b := range blocks {
-		switch scope, private := n.access.Scope(b.Cid()); {
-		case !private:
-		case scope == labels.Withheld(): // public in the repo that it came from
+		switch status := n.access.Status(b.Cid()); {
+		case status.Origin == access.Unlabelled, status.Public:
+		case status.Origin == access.Withheld: // public in the repo that it came from
 			n.access.Reveal(b.Cid())
 		case b.Size() > emptyNodeSizeMax: // many shares have empty nodes, which readers need not fetch
 			_ = n.collector.Remove(ctx, b.Cid()) // then it stays private
@@ -65,7 +65,7 @@ func (n *Node) dropPrivateGarbage(ctx context.Context, blocks []block.Block) (er
 func (n adapterAPI) CheckPublic(ctx context.Context, cids ...cid.Cid) error {
 	return n.admit(ctx, "check blocks", func(ctx context.Context) error {
 		for _, c := range cids {
-			if n.access.Hidden(ctx, c) {
+			if n.access.For(access.Peer).Hides(ctx, c) {
 				return fmt.Errorf("block %s: %w", c, ErrPrivate)
 			}
 		}

@@ -105,7 +105,7 @@ func ticketID(textOrID string) (string, error) {
 }
 
 // OpenTicket accepts a ticket; read its content by the returned CID. The node exchanges that content only with peers
-// that prove the same ticket, also after a restart. Pinning makes it public. A legacy or public ticket involves no
+// that prove the same ticket, also after a restart. Only [Node.PinWithPrivate] makes it public. A legacy or public ticket involves no
 // proof, and is forgotten at Close. The CID of a live ticket is that of [Node.Newest].
 func (n *Node) OpenTicket(ctx context.Context, text string) (_ Share, err error) {
 	ctx, call, err := n.life.Admit(ctx)

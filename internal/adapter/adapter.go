@@ -46,10 +46,10 @@ type PinChoice int
 
 // The choices.
 const (
-	// ChosenByOwner is the default. If the path begins at a private block, the pin takes those of the same origin.
+	// ChosenByOwner is the default. If the path begins at a private block, the pin is private.
 	ChosenByOwner PinChoice = iota
 	// ChosenByStranger takes no private block. It is for a path that a name has led to.
 	ChosenByStranger
-	// Unchecked takes all of them. The owner has asked for that, the pin stays private, or its caller has supplied every block.
+	// Unchecked publishes all of them. The owner has asked for that, or the pin's caller has supplied every block.
 	Unchecked
 )

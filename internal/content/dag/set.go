@@ -2,6 +2,7 @@ package dag
 
 import (
 	"context"
+	"iter"
 	"maps"
 
 	"github.com/ipfs/go-cid"
@@ -81,8 +82,8 @@ func (s *Set) Has(c cid.Cid) bool {
 	return ok
 }
 
-// HasNode reports whether the content of c was visited as a dag-pb node, and not only as a file's bytes.
-func (s *Set) HasNode(c cid.Cid) bool { return s.blocks[KeyOf(c)]&(asDagPB|asDagPBv0) != 0 }
+// Keys yields the blocks, in no order.
+func (s *Set) Keys() iter.Seq[Key] { return maps.Keys(s.blocks) }
 
 // Add adds a block without visiting it, so a walk still follows its links.
 func (s *Set) Add(k Key) { s.add(k, 0) }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -224,7 +224,7 @@ func (r *restore) pinRest(ctx context.Context, outdated []retain.Saved, orphans 
 			continue
 		}
 		err := r.CheckLinks(ctx, c, inFiles.Has)
-		if errors.Is(err, labels.ErrPrivate) {
+		if errors.Is(err, access.ErrPrivate) {
 			r.skip("the public pin %s: %v", c, err) // the file's blocks get private pins, as orphans
 			continue
 		}

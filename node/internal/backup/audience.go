@@ -9,7 +9,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/internal/content/dag"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -81,13 +81,13 @@ func (r *restore) addLabelled(ctx context.Context, set *dag.Set, roots []cid.Cid
 // adoptTickets restores the tickets that an old repo has received, and which blocks came by each. It adds the blocks
 // to secret whose CIDs that repo may have kept from strangers.
 func (r *restore) adoptTickets(ctx context.Context, old *oldRepo, secret *dag.Set) error {
-	saved, err := labels.ReadSaved(ctx, old.state)
+	saved, err := access.ReadLabels(ctx, old.state)
 	if err != nil {
 		r.o.Note(fmt.Sprintf("the tickets of unfinished downloads were not restored; repeat those downloads with their tickets: %v", err))
 	}
 	unknown := err != nil || old.doubtful || old.mixed
 	for _, c := range old.blocks {
-		if unknown || saved.Secret(c) {
+		if origin := saved.Label(c).Origin; unknown || (origin != access.Unlabelled && origin != access.Withheld) {
 			secret.Visit(c)
 		}
 	}
@@ -120,7 +120,8 @@ func (r *restore) revealMFS(ctx context.Context) error {
 		return err
 	}
 	for _, c := range public {
-		if scope, _ := r.Labels.Scope(c); !needed.Has(c) && (scope == labels.Scope{} || scope == labels.Withheld()) {
+		origin := r.Labels.Status(c).Heir().Origin
+		if !needed.Has(c) && (origin == access.Added || origin == access.Withheld) {
 			r.Labels.Reveal(c)
 		}
 	}
@@ -146,11 +147,11 @@ func (r *restore) publicInMFS(ctx context.Context) (public []cid.Cid, _ error) {
 		}
 	}
 	for i := 0; i < len(r.repos) && len(public) > 0; i++ {
-		saved, err := labels.ReadSaved(ctx, r.repos[i].state)
+		saved, err := access.ReadLabels(ctx, r.repos[i].state)
 		if err != nil || r.repos[i].doubtful {
 			return nil, nil // any block may have been private
 		}
-		public = slices.DeleteFunc(public, saved.Has)
+		public = slices.DeleteFunc(public, func(c cid.Cid) bool { return saved.Label(c).Origin != access.Unlabelled })
 	}
 	return public, nil
 }

@@ -14,7 +14,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
@@ -54,7 +54,7 @@ func (u *update) compareStates(ctx context.Context) (err error) {
 	if err := checkDescent(ctx, fresh, old, u.origin.History); err != nil {
 		return err
 	}
-	if err := labels.KeepLabels(ctx, fresh, old); err != nil || len(docs) == 0 {
+	if err := access.KeepLabels(ctx, fresh, old); err != nil || len(docs) == 0 {
 		return err
 	}
 	if err := keepDocs(ctx, fresh, old, docs); err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/content/car"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
@@ -37,7 +37,7 @@ type Target struct {
 	Dir       string // of its repo; "" for none
 	State     ds.Batching
 	Collector *retain.Collector
-	Labels    *labels.Labels
+	Labels    *access.Blocks
 	Pins      *pin.Set
 	Docs      *replica.Replica // nil if it can have none
 	Names     *namesys.System
@@ -46,8 +46,8 @@ type Target struct {
 	Ban func(context.Context, ds.Read) error
 	// Receive adds the received tickets of another state.
 	Receive func(context.Context, ds.Read) error
-	// CheckLinks fails with labels.ErrPrivate unless mayPublish accepts each private block below root.
-	CheckLinks func(ctx context.Context, root cid.Cid, mayPublish func(cid.Cid) bool) error
+	// CheckLinks fails with access.ErrPrivate if root reaches a private block that was not supplied.
+	CheckLinks func(ctx context.Context, root cid.Cid, supplied func(cid.Cid) bool) error
 }
 
 // Options of a restore. All functions are required.
@@ -121,7 +121,7 @@ func (r *restore) run(ctx context.Context, paths []string) (Restored, error) {
 	o := r.o
 	r.lease = r.store.Lease()
 	defer r.close()
-	defer r.Labels.Use(labels.Scope{})() // so that no collection drops a label before its block is stored
+	defer r.Labels.Use(access.Label{Origin: access.Added})() // so that no collection drops a label before its block is stored
 
 	// Read the blocks of all paths. They count as private until relabel.
 	for _, path := range paths {
@@ -327,7 +327,7 @@ func (r *restore) flush(ctx context.Context) error {
 // hide labels blocks that are about to be restored, and remembers those that had no label.
 func (r *restore) hide(ctx context.Context, cids []cid.Cid) error {
 	for _, c := range cids {
-		if _, private := r.Labels.Scope(c); !private && !r.Labels.Exposed(c) {
+		if r.Labels.Status(c).Origin == access.Unlabelled {
 			r.hidden = append(r.hidden, c)
 		}
 	}

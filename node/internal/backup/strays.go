@@ -8,14 +8,14 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/internal/content/dag"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
 // HideStrays labels the blocks of a mixed repo or backup that no root gives an audience, since its state cannot know which of
 // them are private. It does nothing in any other repo. Unless save is true, the labels are in memory only.
-func HideStrays(ctx context.Context, folder *repo.Repo, collector *retain.Collector, labels *labels.Labels, save bool) error {
+func HideStrays(ctx context.Context, folder *repo.Repo, collector *retain.Collector, labels *access.Blocks, save bool) error {
 	if !folder.Mixed() {
 		return nil
 	}

@@ -32,7 +32,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/access/reqresp"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -41,7 +41,7 @@ import (
 type Options struct {
 	State     ds.Batching // holds the records, and the documents
 	Collector *retain.Collector
-	Labels    *labels.Labels
+	Blocks    *access.Blocks
 	Life      *lifetime.Lifetime // ends all work in the background, and waits for it
 	Logger    *slog.Logger
 
@@ -67,9 +67,9 @@ type Set struct {
 	mu       sync.RWMutex // guards the following fields
 	roots    map[commit.ID]map[cid.Cid]struct{}
 	pending  map[commit.ID]pending
-	listings map[labels.Scope]*listing
+	listings map[access.Scope]*listing
 	changed  chan struct{} // see wakeSessions
-	grants   map[peer.ID]map[labels.Scope]grant
+	grants   map[peer.ID]map[access.Scope]grant
 	epoch    uint64 // counts changes that may end a grant
 }
 
@@ -81,8 +81,8 @@ type listing struct {
 
 // Open adds the set to o.Collector. It reads no list of roots.
 func Open(ctx context.Context, o Options) (_ *Set, err error) {
-	s := &Set{o: o, roots: make(map[commit.ID]map[cid.Cid]struct{}), listings: make(map[labels.Scope]*listing),
-		pending: make(map[commit.ID]pending), changed: make(chan struct{}), grants: make(map[peer.ID]map[labels.Scope]grant)}
+	s := &Set{o: o, roots: make(map[commit.ID]map[cid.Cid]struct{}), listings: make(map[access.Scope]*listing),
+		pending: make(map[commit.ID]pending), changed: make(chan struct{}), grants: make(map[peer.ID]map[access.Scope]grant)}
 	s.requests = &reqresp.Protocol{Life: o.Life, RequestSize: commit.BlobRootSize, AnswerSize: 1,
 		Timeout: greetTime, AnswersPerPeerMax: answersPerPeerMax}
 	if s.ledger, err = retain.OpenLedger[record](ctx, o.State, o.ReadOnly, "/attachments", "/attachmentsummary"); err != nil {
@@ -193,7 +193,7 @@ func (s *Set) list(doc commit.ID, roots []cid.Cid) (fresh []cid.Cid) {
 		}
 		s.roots[doc][root] = struct{}{}
 		s.pending[doc].missing[root] = struct{}{}
-		scope := labels.AttachmentScope(root)
+		scope := access.AttachmentScope(root)
 		if s.listings[scope] == nil {
 			s.listings[scope] = &listing{root: root}
 		}
@@ -206,7 +206,7 @@ func (s *Set) list(doc commit.ID, roots []cid.Cid) (fresh []cid.Cid) {
 // unlist removes and returns all roots of a document. mu is held.
 func (s *Set) unlist(doc commit.ID) (roots []cid.Cid) {
 	for root := range s.roots[doc] {
-		scope := labels.AttachmentScope(root)
+		scope := access.AttachmentScope(root)
 		l := s.listings[scope]
 		l.docs = slices.DeleteFunc(l.docs, func(d commit.ID) bool { return d == doc })
 		if len(l.docs) == 0 {
@@ -220,12 +220,12 @@ func (s *Set) unlist(doc commit.ID) (roots []cid.Cid) {
 }
 
 // Lists reports whether a document lists the attachment whose blocks have this label.
-func (s *Set) Lists(scope labels.Scope) bool { return s.rootOf(scope).Defined() }
+func (s *Set) Lists(scope access.Scope) bool { return s.rootOf(scope).Defined() }
 
-func (s *Set) isListed(root cid.Cid) bool { return s.Lists(labels.AttachmentScope(root)) }
+func (s *Set) isListed(root cid.Cid) bool { return s.Lists(access.AttachmentScope(root)) }
 
 // rootOf returns the listed root of a label, or cid.Undef.
-func (s *Set) rootOf(scope labels.Scope) cid.Cid {
+func (s *Set) rootOf(scope access.Scope) cid.Cid {
 	s.Load()
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -240,7 +240,7 @@ func (s *Set) docsOf(root cid.Cid) (docs []*replica.Doc) {
 	var ids []commit.ID
 	s.Load()
 	s.mu.RLock()
-	if l := s.listings[labels.AttachmentScope(root)]; l != nil && s.docs != nil {
+	if l := s.listings[access.AttachmentScope(root)]; l != nil && s.docs != nil {
 		ids = slices.Clone(l.docs)
 	}
 	s.mu.RUnlock()

@@ -102,7 +102,7 @@ func TestFetchAndRepair(t *testing.T) {
 				t.Errorf("collected, or the status is %+v", got)
 			}
 		}
-		if _, private := member.o.Labels.Scope(f.leaf); !private || member.MayServe(owner.host.ID(), f.leaf) {
+		if !member.o.Blocks.Secret(f.leaf) || member.MayServe(owner.host.ID(), f.leaf) {
 			t.Error("a fetched block is served without a greeting")
 		}
 		if err := stranger.Fetch(ctx, f.root, nil); !errors.Is(err, attach.ErrUnavailable) {

@@ -30,8 +30,8 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/access/attach"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -59,15 +59,20 @@ func open(t *testing.T, state ds.Batching) *device {
 	store := blockstore.NewMem()
 	o := attach.Options{State: state, Collector: retain.New(retain.Options{Store: store, State: state}),
 		Life: new(lifetime.Lifetime), Logger: slog.New(slog.DiscardHandler)}
-	o.Labels = must.Get(labels.Open(t.Context(), labels.Options{State: state, Store: store, Counts: o.Collector.Counts(), Changed: func(context.Context, []cid.Cid) {}}))
+	o.Blocks = must.Get(access.Open(t.Context(), access.Options{State: state, Known: store, Collector: o.Collector, Changed: func(context.Context, []cid.Cid) {}}))
 	return &device{Set: must.Get(attach.Open(t.Context(), o)), t: t, o: o}
+}
+
+func (d *device) MayServe(p peer.ID, c cid.Cid) bool {
+	peers := access.Peers{Provers: []access.Prover{d}, Outsider: func(peer.ID) bool { return false }, Denies: func(cid.Cid) bool { return false }}
+	return d.o.Blocks.Served(peers).MayServe(p, c)
 }
 
 func join(t *testing.T, net mocknet.Mocknet, n byte) *device {
 	d, key := open(t, newState()), ed25519.NewKeyFromSeed(bytes.Repeat([]byte{n}, ed25519.SeedSize))
 	d.host = must.Get(net.AddPeer(must.Get(crypto.UnmarshalEd25519PrivateKey(key)), ma.StringCast(fmt.Sprint("/ip4/127.0.0.1/tcp/", n))))
 	d.docs = must.Get(replica.Open(t.Context(), replica.Options{Store: d.o.State, Key: key, Host: d.host}))
-	x := exchange.New(d.host, exchange.Options{Store: d.o.Labels.Guard(d.o.Collector.Store()), MayServe: d.MayServe, Finder: d.Finder(noDHT{t})})
+	x := exchange.New(d.host, exchange.Options{Store: d.o.Blocks.Guard(d.o.Collector.Store()), MayServe: d.MayServe, Finder: d.Finder(noDHT{t})})
 	d.Follow(d.docs)
 	stop := d.Serve(d.host, x)
 	var running sync.WaitGroup

@@ -17,7 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
@@ -194,8 +194,8 @@ func (s *Set) fetchEach(ctx context.Context, roots []cid.Cid, malformed func(cid
 // after a timeout without new bytes.
 func (s *Set) Repair(ctx context.Context, c cid.Cid, timeout time.Duration) (ours bool, _ error) {
 	root := c
-	if scope, _ := s.o.Labels.Scope(c); scope != (labels.Scope{}) {
-		root = s.rootOf(scope)
+	if label := s.o.Blocks.Status(c).Label; label.Origin == access.Attachment {
+		root = s.rootOf(label.Scope)
 	}
 	if !root.Defined() || !s.isListed(root) {
 		return false, nil

@@ -16,7 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
 // protocolID is a greeting, by which a member announces that it fetches an attachment.
@@ -70,16 +70,15 @@ func (s *Set) Serve(h host.Host, x *exchange.Exchange) (stop func()) {
 	}
 }
 
-// MayServe reports whether a peer may have a block as part of an attachment. It does no I/O.
-//
-// The block's label decides, not its place below a root. A writer chooses the links of its attachments, and could
-// otherwise reach any private block whose CID it knows.
-func (s *Set) MayServe(p peer.ID, c cid.Cid) bool {
-	scope, _ := s.o.Labels.Scope(c)
-	return s.flowOf(p, scope)&outbound != 0
+// Proof implements access.Prover: a member that has greeted this node has proven the attachment.
+func (s *Set) Proof(p peer.ID, _ cid.Cid, label access.Label) access.Proof {
+	if label.Origin != access.Attachment || s.flowOf(p, label.Scope)&outbound == 0 {
+		return 0
+	}
+	return access.OfOrigin
 }
 
-func (s *Set) flowOf(p peer.ID, scope labels.Scope) flow {
+func (s *Set) flowOf(p peer.ID, scope access.Scope) flow {
 	if s.paused() {
 		return 0
 	}
@@ -136,14 +135,14 @@ func (s *Set) grant(epoch uint64, root cid.Cid, peers map[peer.ID]flow, members 
 	if epoch != s.epoch && len(members) > 0 {
 		return nil, false
 	}
-	scope := labels.AttachmentScope(root)
+	scope := access.AttachmentScope(root)
 	for p, f := range peers {
 		doc, ok := members[p]
 		if !ok {
 			continue
 		}
 		if s.grants[p] == nil {
-			s.grants[p] = make(map[labels.Scope]grant)
+			s.grants[p] = make(map[access.Scope]grant)
 		}
 		if before := s.grants[p][scope].flow; before == inbound && f == outbound {
 			s.wakeSessions() // the peer may have lacked the commit when it was greeted, so sessions greet it again
@@ -159,7 +158,7 @@ func (s *Set) grant(epoch uint64, root cid.Cid, peers map[peer.ID]flow, members 
 	return admitted, true
 }
 
-func oldest(grants map[labels.Scope]grant) (found labels.Scope) {
+func oldest(grants map[access.Scope]grant) (found access.Scope) {
 	since := time.Now()
 	for scope, g := range grants {
 		if !g.since.After(since) {
@@ -172,7 +171,7 @@ func oldest(grants map[labels.Scope]grant) (found labels.Scope) {
 // suspend ends the grants by a document at once, and renews in the background those that still hold. mu is held.
 func (s *Set) suspend(doc commit.ID) {
 	s.epoch++
-	ended := make(map[labels.Scope]map[peer.ID]flow)
+	ended := make(map[access.Scope]map[peer.ID]flow)
 	for p, grants := range s.grants {
 		for scope, g := range grants {
 			if g.doc != doc {

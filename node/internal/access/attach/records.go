@@ -94,7 +94,7 @@ func (s *Set) setState(ctx context.Context, root cid.Cid, to state, size int64) 
 // Added takes over a new attachment, whose blocks are stored, hidden and leased. It stays for a day, and from its
 // first listing for as long as a document lists it.
 func (s *Set) Added(ctx context.Context, root cid.Cid, size int64) error {
-	if err := s.o.Labels.Assign(ctx, root); err != nil {
+	if err := s.o.Blocks.Assign(ctx, root); err != nil {
 		return err
 	}
 	_, err := s.update(ctx, root, func(r *record) { *r = record{State: complete, Size: size, Until: time.Now().Add(graceTime).UTC()} })

@@ -18,7 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -38,7 +38,7 @@ var ErrUnavailable = errors.New("no reachable member or keeper has the attachmen
 type Session struct {
 	set     *Set
 	root    cid.Cid
-	scope   labels.Scope
+	scope   access.Scope
 	network *exchange.Session // nil when offline
 	start   func()            // of the network's use; only the first call counts
 	used    atomic.Bool       // start was called
@@ -47,7 +47,7 @@ type Session struct {
 
 // NewSession starts a session that lives until ctx ends.
 func (s *Set) NewSession(ctx context.Context, root cid.Cid) *Session {
-	g := &Session{set: s, root: root, scope: labels.AttachmentScope(root)}
+	g := &Session{set: s, root: root, scope: access.AttachmentScope(root)}
 	if s.exchange == nil {
 		return g
 	}
@@ -57,7 +57,7 @@ func (s *Set) NewSession(ctx context.Context, root cid.Cid) *Session {
 	g.start = sync.OnceFunc(func() {
 		g.used.Store(true)
 		_ = s.o.Collector.Record(ctx, s) // a full disk must not stop a read
-		release := s.o.Labels.Use(g.scope)
+		release := s.o.Blocks.Use(g.scope.Label())
 		s.spawn(context.Background(), func(life context.Context) {
 			defer release()
 			g.keepGreeting(life, ctx.Done())
@@ -125,9 +125,9 @@ func (g *Session) FetchDAG(o exchange.FetchOptions) { g.dag.Store(&o) }
 // want prepares for asking peers for missing blocks.
 func (g *Session) want(ctx context.Context, cids ...cid.Cid) {
 	g.start()
-	g.set.o.Labels.Claim(ctx, g.scope, cids...)
+	g.set.o.Blocks.Claim(ctx, g.scope.Label(), cids...)
 	if o := g.dag.Swap(nil); o != nil {
-		g.set.o.Labels.Claim(ctx, g.scope, g.root)
+		g.set.o.Blocks.Claim(ctx, g.scope.Label(), g.root)
 		g.network.FetchDAG(g.root, *o)
 	}
 }
@@ -159,7 +159,7 @@ func (g *Session) Get(ctx context.Context, c cid.Cid) (b block.Block, err error)
 	if err == nil && c.Type() != cid.Raw && g.network != nil {
 		links, _ := codec.Links(b) // the reader reports a block that cannot be parsed
 		for _, l := range links {
-			g.set.o.Labels.Claim(ctx, g.scope, l.Cid) // the swarm may fetch it unasked
+			g.set.o.Blocks.Claim(ctx, g.scope.Label(), l.Cid) // the swarm may fetch it unasked
 		}
 	}
 	return b, err

@@ -15,7 +15,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
+	"github.com/p2pnode/p2pnode/node/internal/outage"
 )
 
 const (
@@ -31,32 +32,38 @@ const (
 type route struct {
 	unlisted bool         // the CID goes to no DHT server
 	private  bool         // nor to any peer without the ticket
-	scope    labels.Scope // of the ticket; zero for a block that was added here
+	label    access.Label // of the ticket, or else of the block
+	entry    cid.Cid      // the private node without a valid ticket below which it lies, if a public route has led there
 }
 
-func routeOf(t *heldTicket) route { return route{unlisted: true, private: t.Proof, scope: t.scope} }
+func routeOf(t *heldTicket) route {
+	return route{unlisted: true, private: t.Proof, label: t.scope.Label()}
+}
 
 // route returns the route of a block, judged by its own ticket or label. It does no I/O.
 func (h *Holders) route(c cid.Cid) route {
 	if !c.Defined() {
 		return route{}
 	}
-	if t := lookup(h, func(r keyring) *heldTicket { return r.withRoot(c) }); t != nil && !(t.Proof && h.o.Labels.Exposed(c)) {
+	t := lookup(h, func(r keyring) *heldTicket { return r.withRoot(c) })
+	switch {
+	case t != nil && !t.Proof:
+		return routeOf(t)
+	case !h.o.Blocks.Secret(c):
+		return route{}
+	case t != nil:
 		return routeOf(t)
 	}
-	if scope, private := h.o.Labels.Scope(c); private && scope != labels.Withheld() {
-		return route{unlisted: true, private: true, scope: scope}
-	}
-	return route{}
+	return route{unlisted: true, private: true, label: h.o.Blocks.Status(c).Heir()}
 }
 
 // ticketFor returns the ticket of a route to c, or nil if this node has none.
 func (h *Holders) ticketFor(ctx context.Context, r route, c cid.Cid) *heldTicket {
-	if r.private && r.scope == (labels.Scope{}) {
+	if r.private && r.label.Origin == access.Added {
 		return h.ticketReaching(ctx, c, func(t *heldTicket) bool { return t.issued })
 	}
 	return lookup(h, func(ring keyring) *heldTicket {
-		t := ring.byScope[r.scope]
+		t := ring.byScope[r.label.Scope]
 		if t == nil || t.ended() == nil {
 			return t
 		}
@@ -72,13 +79,22 @@ func (h *Holders) decoy(c cid.Cid) cid.Cid {
 	return d
 }
 
-// Unlisted reports whether a CID must not go to the DHT, and returns the key that stands for it there.
+// Unlisted reports whether a CID must not go to a router, and returns the key that stands for it there. A CID that a
+// stranger is asking for is no secret.
 func (h *Holders) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
+	if h.isSought(c) {
+		return cid.Undef, false
+	}
+	return h.searchKey(c)
+}
+
+// searchKey is Unlisted, whatever strangers ask for.
+func (h *Holders) searchKey(c cid.Cid) (key cid.Cid, unlisted bool) {
 	r := h.route(c)
 	if !r.unlisted {
 		return cid.Undef, false
 	}
-	if t := lookup(h, func(ring keyring) *heldTicket { return ring.byScope[r.scope] }); t != nil {
+	if t := lookup(h, func(ring keyring) *heldTicket { return ring.byScope[r.label.Scope] }); t != nil {
 		return t.key, true
 	}
 	return h.decoy(c), true
@@ -86,8 +102,8 @@ func (h *Holders) Unlisted(c cid.Cid) (key cid.Cid, ok bool) {
 
 // Providers yields the peers that may have c. For an unlisted block these are the holders of its ticket.
 func (h *Holders) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
-	h.o.Labels.Private(ctx, c) // waits until Labels knows whether a pin makes it public
-	if key, unlisted := h.Unlisted(c); unlisted {
+	h.o.Blocks.SettledStatus(ctx, c) // waits until the labels know whether a pin makes it public
+	if key, unlisted := h.searchKey(c); unlisted {
 		c = key
 	}
 	return h.find(ctx, c, func(*heldTicket, peer.AddrInfo) {})
@@ -96,7 +112,7 @@ func (h *Holders) Providers(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrI
 // PublicProviders is Providers on behalf of a stranger. It searches for a private block like any other, and so reveals
 // neither the holders nor that a ticket exists. The CID of a legacy ticket opens its content, and goes to no DHT server.
 func (h *Holders) PublicProviders(ctx context.Context, c cid.Cid) iter.Seq2[peer.AddrInfo, error] {
-	h.o.Labels.Private(ctx, c) // waits until Labels knows whether a pin makes it public
+	h.o.Blocks.SettledStatus(ctx, c) // waits until the labels know whether a pin makes it public
 	if way := h.route(c); way.unlisted && !way.private {
 		c = h.decoy(c)
 	}
@@ -200,7 +216,7 @@ func (h *Holders) findIssuer(ctx context.Context, t *heldTicket) {
 	if t.Internet && h.net.Internet != nil {
 		findPeer = h.net.Internet.FindPeer
 	}
-	lookup, cancel := context.WithTimeout(ctx, netpath.Stretch(h.net.Host, searchTime))
+	lookup, cancel := context.WithTimeout(ctx, netpath.Stretch(h.net.Host, outage.SearchTime))
 	defer cancel()
 	if p, err := findPeer(lookup, t.Peer.ID); err == nil && h.connected(p.ID) {
 		h.greet(ctx, p, t)
@@ -208,17 +224,17 @@ func (h *Holders) findIssuer(ctx context.Context, t *heldTicket) {
 }
 
 // Introduce returns nil if a connected peer may learn the CID c: the block is not private, or the peer has now
-// proven its ticket. The error is ticket.ErrWithdrawn, ticket.ErrExpired, labels.ErrPrivate, or that of the
+// proven its ticket. The error is ticket.ErrWithdrawn, ticket.ErrExpired, access.ErrPrivate, or that of the
 // connection.
 func (h *Holders) Introduce(ctx context.Context, p peer.ID, c cid.Cid) error {
-	h.o.Labels.Private(ctx, c) // waits until Labels knows whether a pin makes it public
+	h.o.Blocks.SettledStatus(ctx, c) // waits until the labels know whether a pin makes it public
 	r := h.route(c)
 	if !r.private {
 		return nil
 	}
 	t := h.ticketFor(ctx, r, c)
 	if t == nil {
-		return labels.ErrPrivate
+		return access.ErrPrivate
 	}
 	if err := t.ended(); err != nil {
 		return err

@@ -18,6 +18,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access"
+	"github.com/p2pnode/p2pnode/node/internal/outage"
 )
 
 const (
@@ -52,7 +54,7 @@ type Version struct {
 func (h *Holders) version(ctx context.Context, t *heldTicket) Version {
 	v := Version{t.head.Root, t.head.Sequence, SourceNone}
 	if !t.issued && v.Cid.Defined() {
-		h.o.Labels.Claim(ctx, t.scope, v.Cid)
+		h.o.Blocks.Claim(ctx, t.label(), v.Cid)
 	}
 	if t.issued || h.issuerAnswers(t) {
 		v.Source = SourcePublisher
@@ -110,7 +112,7 @@ func (h *Holders) awaitHead(ctx context.Context, t *heldTicket) error {
 		if errors.Is(err, ticket.ErrPaused) {
 			return fmt.Errorf("%w, and no follower can be reached", err)
 		}
-		contactTime = max(contactTime, h.contactTimeAfter(t, err))
+		contactTime = max(contactTime, outage.ContactTimeAfter(h.net.Host, t.Ticket, err))
 		isOver := patience.Resumed || time.Since(began) >= min(contactTime, patience.Limit)
 		if isOver || dialerr.Gone(err) || h.validTicket(t.scope) == nil || !backoff.Sleep(ctx, redial.Pause) {
 			return fmt.Errorf("%w: %v", ErrNoVersion, err)
@@ -126,17 +128,6 @@ func (h *Holders) awaitHead(ctx context.Context, t *heldTicket) error {
 		patience.Tell(redial.Moving)
 	}
 	return nil
-}
-
-// contactTimeAfter returns how long an issuer is worth trying after a failure, which is 0 unless a bad line explains it.
-func (h *Holders) contactTimeAfter(t *heldTicket, err error) time.Duration {
-	switch {
-	case dialerr.Of(err) == dialerr.Stalled:
-		return slowContactTime
-	case isRelayMute(t, err), dialerr.Unanswered(err) && !redial.BehindNAT(h.net.Host, t.Peer):
-		return silentContactTime
-	}
-	return 0
 }
 
 // catchUp asks the issuer for its head, and the other holders if the issuer is slow or away. If none answers, it returns
@@ -247,9 +238,9 @@ func (h *Holders) Follow(ctx context.Context, given ticket.Ticket, yield func(Ve
 // keepCurrent catches up, and then keeps a ticket's head and proofs current until ctx ends. The caller must ensure that
 // closing the node ends ctx.
 func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
-	s := h.NewReader(ctx, false, nil).sessionOf(t) // no other goroutine has that reader
-	s.releaseLabels()                              // it fetches no block
-	_ = h.catchUp(ctx, t)                          // the polls go on trying
+	s := h.NewReader(ctx, h.o.Blocks.For(access.Owner), nil).sessionOf(t) // no other goroutine has that reader
+	s.releaseLabels()                                                     // it fetches no block
+	_ = h.catchUp(ctx, t)                                                 // the polls go on trying
 	s.follows.Store(true)
 
 	// Look for other holders until a head is known, and then join them.

@@ -3,12 +3,13 @@ package holders
 import (
 	"cmp"
 	"context"
+	"maps"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
 // A holder is a connected peer that has proven a ticket. Its fields concern live tickets, and Holders.mu guards them.
@@ -19,7 +20,7 @@ type holder struct {
 }
 
 // withHolder calls f with mu held, if a peer has proven a ticket.
-func (h *Holders) withHolder(p peer.ID, s labels.Scope, f func(*holder)) {
+func (h *Holders) withHolder(p peer.ID, s access.Scope, f func(*holder)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if found := h.grants[p][s]; found != nil {
@@ -27,36 +28,40 @@ func (h *Holders) withHolder(p peer.ID, s labels.Scope, f func(*holder)) {
 	}
 }
 
-// MayServe reports whether a peer may have a block. It reads only indexes. To an outsider, a peer that was met
-// through the public network, every block is private.
-//
-// A ticket that this node has issued grants the blocks below its root. A received ticket grants only the blocks that
-// were fetched under it: its issuer chooses the links, and could otherwise reach any private block whose CID it
-// knows.
-func (h *Holders) MayServe(p peer.ID, c cid.Cid) bool {
-	if h.hasProven(p, func(t *heldTicket) bool { return t.issued && t.dag.has(c) }) { // first, since it is all in memory
-		return true
-	}
-	label, private := h.o.Labels.Scope(c)
-	hidden := private && !h.o.Labels.HasPublicCopy(c)
-	if !hidden && !h.isOutsider(p) {
-		return true
-	}
-	return h.hasProven(p, func(t *heldTicket) bool { return t.scope == label })
-}
-
-// holdsTicketFor reports whether a peer has proven a ticket by which it may have got a private block.
-func (h *Holders) holdsTicketFor(p peer.ID, c cid.Cid) bool {
-	label, _ := h.o.Labels.Scope(c)
-	return h.hasProven(p, func(t *heldTicket) bool { return t.scope == label || t.dag.has(c) })
-}
-
-// hasProven reports whether a peer has proven a valid ticket for which fits returns true.
-func (h *Holders) hasProven(p peer.ID, fits func(*heldTicket) bool) bool {
+// Proof implements access.Prover. It starts from the block, so its cost does not depend on the peer's other proofs.
+func (h *Holders) Proof(p peer.ID, c cid.Cid, label access.Label) (proof access.Proof) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	for scope := range h.grants[p] {
-		if t := h.ring.byScope[scope]; t != nil && fits(t) && t.ended() == nil {
+	if len(h.grants[p]) == 0 {
+		return 0
+	}
+
+	if h.hasProven(p, label.Scope) {
+		proof |= access.OfOrigin
+	}
+	for d := range h.sharing.reaching(c) {
+		if h.hasProvenDAG(p, d) {
+			return proof | access.OfShare
+		}
+	}
+	return proof
+}
+
+// hasProven reports whether a peer has proven a ticket that is still valid. It is called with mu held.
+func (h *Holders) hasProven(p peer.ID, scope access.Scope) bool {
+	t := h.ring.byScope[scope]
+	return t != nil && h.grants[p][scope] != nil && t.ended() == nil
+}
+
+// hasProvenDAG is hasProven for any ticket of a DAG. Either the peer or the DAG may have thousands, so it goes through
+// those of the one with fewer.
+func (h *Holders) hasProvenDAG(p peer.ID, d *ticketDAG) bool {
+	scopes := maps.Keys(h.ring.byDAG[d])
+	if len(h.grants[p]) < len(h.ring.byDAG[d]) {
+		scopes = maps.Keys(h.grants[p])
+	}
+	for scope := range scopes {
+		if h.ring.byDAG[d][scope] && h.hasProven(p, scope) {
 			return true
 		}
 	}
@@ -66,7 +71,28 @@ func (h *Holders) hasProven(p peer.ID, fits func(*heldTicket) bool) bool {
 // mayLearnCIDs reports whether a peer may learn the CIDs of a ticket's DAG: it has proven the ticket, or another one
 // that this node has issued for the same root.
 func (h *Holders) mayLearnCIDs(p peer.ID, t *heldTicket) bool {
-	return h.hasProven(p, func(proven *heldTicket) bool { return proven.dag == t.dag })
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.hasProvenDAG(p, t.dag)
+}
+
+// provenTickets returns the tickets that a peer has proven.
+func (h *Holders) provenTickets(p peer.ID) (tickets []*heldTicket) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for scope := range h.grants[p] {
+		if t := h.ring.byScope[scope]; t != nil {
+			tickets = append(tickets, t)
+		}
+	}
+	return tickets
+}
+
+// dropGrants forgets the proofs of a ticket that has left the keyring. It is called with mu held.
+func (h *Holders) dropGrants(scope access.Scope) {
+	for _, proven := range h.grants {
+		delete(proven, scope)
+	}
 }
 
 // grant records a proof for as long as the peer is connected.
@@ -76,20 +102,15 @@ func (h *Holders) grant(ctx context.Context, p peer.ID, t *heldTicket) {
 	}
 	h.mu.Lock()
 	if h.grants[p] == nil {
-		h.grants[p] = make(map[labels.Scope]*holder)
+		h.grants[p] = make(map[access.Scope]*holder)
 	}
-	for scope := range h.grants[p] {
-		if h.ring.byScope[scope] == nil {
-			delete(h.grants[p], scope)
-		}
-	}
+	h.changes.Add(1)
 	h.grants[p][t.scope] = cmp.Or(h.grants[p][t.scope], new(holder))
 	if t.Live && !t.issued {
 		h.grants[p][t.scope].receipt = Receipt{} // an issuer that needs a new proof has forgotten it
 		h.wakeFollowers()
 	}
 	h.mu.Unlock()
-	h.noteProof(p, t.scope)
 	h.revokeIfGone(p)
 	h.Reconsider(p)
 }

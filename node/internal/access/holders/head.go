@@ -13,7 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 )
 
@@ -41,7 +41,7 @@ func (h *Holders) wakeFollowers() {
 
 // current returns the ticket of a scope, and a channel that is closed when that may have changed. The error says why
 // the ticket is no longer valid.
-func (h *Holders) current(s labels.Scope) (_ *heldTicket, news <-chan struct{}, _ error) {
+func (h *Holders) current(s access.Scope) (_ *heldTicket, news <-chan struct{}, _ error) {
 	t := lookup(h, func(r keyring) *heldTicket { news = h.news; return r.byScope[s] })
 	if t == nil {
 		return nil, news, ticket.ErrWithdrawn
@@ -50,7 +50,7 @@ func (h *Holders) current(s labels.Scope) (_ *heldTicket, news <-chan struct{}, 
 }
 
 // currentToOwner is current for this node's own reads, which a pause of its ticket does not concern.
-func (h *Holders) currentToOwner(s labels.Scope) (_ *heldTicket, news <-chan struct{}, _ error) {
+func (h *Holders) currentToOwner(s access.Scope) (_ *heldTicket, news <-chan struct{}, _ error) {
 	t, news, err := h.current(s)
 	if errors.Is(err, ticket.ErrPaused) {
 		return t, news, nil
@@ -61,7 +61,7 @@ func (h *Holders) currentToOwner(s labels.Scope) (_ *heldTicket, news <-chan str
 // respondHead answers a long poll of headProtocolID. It returns this node's head as soon as that is newer than the
 // peer's, or else when the wait ends. A peer that has not proven a valid ticket gets only zeros.
 func (h *Holders) respondHead(ctx context.Context, s network.Stream, request []byte) []byte {
-	scope, known := labels.Scope(request), binary.BigEndian.Uint64(request[len(labels.Scope{}):])
+	scope, known := access.Scope(request), binary.BigEndian.Uint64(request[len(access.Scope{}):])
 	wait, cancel := context.WithTimeout(ctx, min(time.Duration(request[headRequestSize-1])*time.Second, headWait))
 	defer cancel()
 	if request[headRequestSize-1] > 0 {
@@ -124,7 +124,7 @@ func (h *Holders) issuerAnswers(t *heldTicket) (answers bool) {
 
 // askHead sends p one request of headProtocolID, which p may hold for the time wait, and adopts the head in the answer
 // if it is newer. errUnproven tells poll to prove the ticket and ask again.
-func (h *Holders) askHead(ctx context.Context, p peer.ID, scope labels.Scope, wait time.Duration) error {
+func (h *Holders) askHead(ctx context.Context, p peer.ID, scope access.Scope, wait time.Duration) error {
 	t, _, err := h.current(scope)
 	if err != nil {
 		return err
@@ -153,7 +153,7 @@ func (h *Holders) askHead(ctx context.Context, p peer.ID, scope labels.Scope, wa
 
 // advance gives a received ticket a verified head, unless it has a later one. The head is saved before it is used, so
 // a follower does not go back after a restart either.
-func (h *Holders) advance(ctx context.Context, scope labels.Scope, head namesys.Head) {
+func (h *Holders) advance(ctx context.Context, scope access.Scope, head namesys.Head) {
 	h.receiving.Lock()
 	defer h.receiving.Unlock()
 	old := h.validTicket(scope)

@@ -1,17 +1,15 @@
-// Package holders controls access to private blocks. Bitswap serves a block to any peer that knows its CID, and a DHT search
+// Package holders finds and tests the holders of tickets. Bitswap serves a block to any peer that knows its CID, and a DHT search
 // reveals that CID. This package confines both to the holders of a ticket: the peers that know its secret.
 //
 // It stores the tickets that a node has issued or received (keyring.go, received.go), and exchanges proofs of them with peers
-// (proof.go). The exchange asks [Holders.MayServe] for each block and peer. A private block goes only to a peer that has
-// proven a valid ticket of its DAG, unless a root with the audience retain.Everyone reaches the block. Package labels records
-// which blocks are private, and package share issues the tickets. docs/reference/security.md has the threat model.
+// (proof.go). Package access asks [Holders.Proof] before it serves a private block, and package share issues the tickets.
 //
-// Read grants.go first, which has the rule for serving, and then reader.go, which fetches. A [Reader] runs one exchange
+// Read grants.go first, which records the proofs, and then reader.go, which fetches. A [Reader] runs one exchange
 // session per ticket (session.go), so that only proven peers see a private CID. Holders find each other by
-// provider records under a rendezvous key that reveals nothing to other peers (find.go, rendezvous.go). A fetch outlasts the
-// loss of its sources (wait.go, reconnect.go), but not the end of its ticket (withdrawal.go). A read for a stranger takes
+// provider records under a rendezvous key that reveals nothing to other peers (find.go, rendezvous.go). A fetch ends with its
+// ticket (withdrawal.go), and without one it needs proof that the content is public (ticketless.go). A read for a stranger takes
 // from holders only the blocks that they call public (public_fetch.go, vouch.go), and fetches a private block like a
-// missing one (public_copy.go). source.go decides which private blocks a pin may publish.
+// missing one (public_copy.go).
 //
 // A valid ticket is one that has neither expired nor been withdrawn. A live ticket is one whose content has versions; its
 // holders pass on the signed head of the newest version (head.go, follow.go), and tell the issuer which one they have
@@ -40,11 +38,15 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
 	"github.com/p2pnode/p2pnode/node/internal/access/reqresp"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
+	"github.com/p2pnode/p2pnode/node/internal/outage"
 )
+
+// followedPerPeerMax is how many requests for heads, and how many receipts, of one peer are answered at a time.
+const followedPerPeerMax = 256
 
 // Options says how to open Holders. All fields are required.
 type Options struct {
@@ -52,8 +54,9 @@ type Options struct {
 	Store  blockstore.Store   // holds the blocks
 	IsLeaf func(cid.Cid) bool // see dag.Walker
 	Denies func(cid.Cid) bool // by a denylist
-	Labels *labels.Labels
+	Blocks *access.Blocks
 	Shares func(context.Context) []share.Share // reads the issued tickets: see Load
+	Keeps  func(context.Context, cid.Cid) bool // reports whether a root is pinned, or an unfinished download
 	Life   *lifetime.Lifetime                  // ends all work in the background, and waits for it
 	Logger *slog.Logger
 }
@@ -84,47 +87,52 @@ type Holders struct {
 	heads    *reqresp.Protocol
 	receipts *reqresp.Protocol
 	vouches  *reqresp.Protocol
+	waits    *outage.Waits // nil when offline
 	began    time.Time
 	salt     string        // of decoys
 	meetings chan struct{} // a token for each running rendezvous
 	proving  sync.Map      // of *runningProof, by proofKey
 
 	loading   sync.Once
-	receiving sync.Mutex  // held while received tickets are written
-	repruning atomic.Bool // a second pruning of the labels is due
+	receiving sync.Mutex    // held while received tickets are written
+	changes   atomic.Uint64 // rises when a peer may have come to hold private blocks that are unknown here
+	repruning atomic.Bool   // a second pruning of the labels is due
 
 	mu       sync.RWMutex // guards the following fields
 	ring     keyring
 	newer    map[cid.Cid]bool                     // during Load, the roots that Issued has changed
-	grants   map[peer.ID]map[labels.Scope]*holder // the tickets that connected peers have proven
+	grants   map[peer.ID]map[access.Scope]*holder // the tickets that connected peers have proven
 	sessions map[*session]struct{}                // running fetches by ticket
-	stalled  map[*wait]struct{}                   // fetches that are reconnecting to their sources
-	sought   map[cid.Cid]int                      // running public reads of hidden blocks
+	reading  map[access.Scope]int                 // running Readers, by the ticket that they began with
+	sharing  shareIndex
+	sought   map[cid.Cid]int // running public reads of hidden blocks
 	vouching map[peer.ID]*vouchQueue
 	news     chan struct{} // closed and replaced when a ticket ends, or its head or sources change
 }
 
-// Open reads the received tickets from the state.
+// Open reads the received tickets from the state, and has o.Blocks consult the tickets.
 func Open(ctx context.Context, o Options) (*Holders, error) {
 	h := &Holders{o: o, began: time.Now(), salt: rand.Text(), meetings: make(chan struct{}, meetingsMax), ring: newKeyring(),
-		grants: make(map[peer.ID]map[labels.Scope]*holder), sessions: make(map[*session]struct{}),
-		stalled: make(map[*wait]struct{}), sought: make(map[cid.Cid]int), vouching: make(map[peer.ID]*vouchQueue), news: make(chan struct{})}
+		grants: make(map[peer.ID]map[access.Scope]*holder), sessions: make(map[*session]struct{}),
+		reading: make(map[access.Scope]int), sought: make(map[cid.Cid]int), vouching: make(map[peer.ID]*vouchQueue), news: make(chan struct{})}
 	h.proofs = &reqresp.Protocol{Life: o.Life, RequestSize: 1 + sha256.Size, AnswerSize: sha256.Size,
 		Timeout: proofTime, AnswersPerPeerMax: answersPerPeerMax}
 	h.heads = &reqresp.Protocol{Life: o.Life, RequestSize: headRequestSize, AnswerSize: headAnswerSize,
-		Timeout: headWait + proofTime, AnswersPerPeerMax: receivedMax}
-	h.receipts = &reqresp.Protocol{Life: o.Life, RequestSize: receiptSize, AnswerSize: 1, Timeout: proofTime, AnswersPerPeerMax: receivedMax}
+		Timeout: headWait + proofTime, AnswersPerPeerMax: followedPerPeerMax}
+	h.receipts = &reqresp.Protocol{Life: o.Life, RequestSize: receiptSize, AnswerSize: 1, Timeout: proofTime, AnswersPerPeerMax: followedPerPeerMax}
 	h.vouches = &reqresp.Protocol{Life: o.Life, RequestSize: vouchBatch * paddedCIDSize, AnswerSize: vouchBatch,
 		Timeout: proofTime, AnswersPerPeerMax: 2 * vouchesMax} // cancelled requests count until their resets arrive
 	if err := h.loadReceived(ctx); err != nil {
 		return nil, err
 	}
+	o.Blocks.Consult(h)
 	return h, nil
 }
 
 // Attach answers proofs and requests for heads on a network until detach is called. It must be called before the exchange runs.
 func (h *Holders) Attach(net Network) (detach func()) {
 	h.net = net
+	h.waits = outage.New(outage.Options{Host: net.Host, Paused: net.Paused, Store: h.o.Store, Providers: h.Providers, Spawn: h.spawn, Logger: h.o.Logger})
 	gone := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { h.revokeIfGone(c.RemotePeer()) }}
 	net.Host.Network().Notify(gone)
 	net.Host.SetStreamHandler(protocolID, h.proofs.Handler(net.Host, h.respond))
@@ -149,6 +157,9 @@ func (h *Holders) spawn(f func(context.Context)) {
 		}
 	}()
 }
+
+// Transfers lists the exchange's transfers on an online node, with the phases of Reader.Progress.
+func (h *Holders) Transfers() []exchange.Transfer { return h.waits.Mark(h.net.Exchange.Transfers()) }
 
 // Reconsider has the exchange apply a change of tickets or labels to these peers, or to all if none is given.
 func (h *Holders) Reconsider(peers ...peer.ID) {

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"slices"
 	"sort"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -16,18 +14,15 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 )
 
-// earlierBlocksMin is the least room for the blocks of earlier versions, which slow followers are still fetching.
-const earlierBlocksMin = 4096
-
 // heldTicket is a ticket that this node has issued or received. It is immutable: a change replaces it.
 type heldTicket struct {
 	ticket.Ticket
-	scope    labels.Scope // identifies it, and labels the blocks that came by it
+	scope    access.Scope // identifies it, and labels the blocks that came by it
 	key      cid.Cid      // of its provider records
 	since    time.Time    // when it was issued, or last opened
 	dag      *ticketDAG
@@ -42,7 +37,7 @@ type heldTicket struct {
 
 func newHeldTicket(t ticket.Ticket, since time.Time) *heldTicket {
 	id := sha256.Sum256(slices.Concat([]byte("p2pnode ticket scope\x00"), t.Secret[:], t.Root.Bytes()))
-	return &heldTicket{Ticket: t, scope: labels.Scope(id[:]), key: t.Secret.Key(), since: since, dag: new(ticketDAG)}
+	return &heldTicket{Ticket: t, scope: access.Scope(id[:]), key: t.Secret.Key(), since: since, dag: new(ticketDAG)}
 }
 
 // content returns the root of the ticket's DAG, or the key of a live ticket without a head.
@@ -66,85 +61,29 @@ func (t *heldTicket) ended() error {
 	return nil
 }
 
-// labelScope is the label of the blocks that are fetched under the ticket.
-func (t *heldTicket) labelScope() labels.Scope {
+// label is that of the blocks that are fetched under the ticket.
+func (t *heldTicket) label() access.Label {
 	if t.issued {
-		return labels.Scope{}
+		return access.Label{Origin: access.Added}
 	}
-	return t.scope
-}
-
-// ticketDAG holds the known blocks of a ticket's DAG. All tickets of one share point to the same ticketDAG.
-type ticketDAG struct {
-	walking sync.Mutex // guards the following two fields
-	root    cid.Cid    // of the last walk
-	size    int        // blocks found by the last walk that began without any
-
-	whole  atomic.Bool             // every node was stored when it was walked last
-	blocks atomic.Pointer[dag.Set] // found by that walk
-
-	consulted atomic.Pointer[consultation] // the last one, of a received ticket
-	heard     atomic.Pointer[time.Time]    // when the issuer of a received live ticket last gave its head
-	applied   atomic.Pointer[Receipt]      // see Holders.Applied
-
-	issuerUnproven atomic.Bool // the peer that a received ticket names has never proven it
-	issuerPaused   atomic.Bool // its last answer was that the ticket is paused
-}
-
-// walkDAG lists the stored blocks of a ticket's DAG, unless an earlier walk found it complete. It reads no leaf,
-// because a proof waits for it.
-//
-// The walk of a new version adds to the set of the earlier versions. Once that set has doubled, it starts afresh.
-func (h *Holders) walkDAG(ctx context.Context, t *heldTicket) {
-	t.dag.walking.Lock()
-	defer t.dag.walking.Unlock()
-	h.mu.RLock()
-	now := cmp.Or(h.ring.byScope[t.scope], t)
-	h.mu.RUnlock()
-	root, reached, whole := now.content(), new(dag.Set), true
-	if known := t.dag.blocks.Load(); t.dag.whole.Load() && t.dag.root == root {
-		return
-	} else if t.dag.whole.Load() && known.Len() <= 2*t.dag.size+earlierBlocksMin {
-		reached = known.Clone()
-	}
-	anew := reached.Len() == 0
-	walker := dag.Walker{Blocks: h.o.Store, IsLeaf: h.o.IsLeaf, Seen: reached}
-	visit := func(n *dag.Node) error {
-		whole = whole && (n.Err == nil || n.State == dag.InPlace)
-		return nil
-	}
-	err := walker.Walk(ctx, root, visit)
-	if anew && now.previous.Defined() {
-		err = cmp.Or(err, walker.Walk(ctx, now.previous, visit))
-	}
-	t.dag.root = root
-	if anew {
-		t.dag.size = reached.Len()
-	}
-	t.dag.blocks.Store(reached)
-	t.dag.whole.Store(whole && err == nil) // or the next walk finds the rest
-}
-
-// has reports whether the walks so far have found a block in the DAG.
-func (d *ticketDAG) has(c cid.Cid) bool {
-	reached := d.blocks.Load()
-	return reached != nil && reached.Has(c)
+	return t.scope.Label()
 }
 
 // keyring indexes the tickets of a node.
 type keyring struct {
-	byScope map[labels.Scope]*heldTicket
+	byScope map[access.Scope]*heldTicket
 	byKey   map[string]*heldTicket   // multihash
 	byRoot  map[string][]*heldTicket // multihash
-	byHint  map[byte][]*heldTicket   // those that need proof
+	byDAG   map[*ticketDAG]map[access.Scope]bool
+	byHint  map[byte][]*heldTicket // those that need proof
 
 	byAge    []*heldTicket            // the received ones, the oldest first
 	internet map[*heldTicket]struct{} // the issued internet tickets
 }
 
 func newKeyring() keyring {
-	return keyring{byScope: make(map[labels.Scope]*heldTicket), byKey: make(map[string]*heldTicket), byRoot: make(map[string][]*heldTicket),
-		byHint: make(map[byte][]*heldTicket), internet: make(map[*heldTicket]struct{})}
+	return keyring{byScope: make(map[access.Scope]*heldTicket), byKey: make(map[string]*heldTicket), byRoot: make(map[string][]*heldTicket),
+		byDAG: make(map[*ticketDAG]map[access.Scope]bool), byHint: make(map[byte][]*heldTicket), internet: make(map[*heldTicket]struct{})}
 }
 
 // put adds a ticket, in place of one with the same secret.
@@ -156,6 +95,10 @@ func (r *keyring) put(t *heldTicket) {
 	for _, root := range t.roots() {
 		r.byRoot[root] = append(r.byRoot[root], t)
 	}
+	if r.byDAG[t.dag] == nil {
+		r.byDAG[t.dag] = make(map[access.Scope]bool)
+	}
+	r.byDAG[t.dag][t.scope] = true
 	if !t.issued {
 		i := sort.Search(len(r.byAge), func(i int) bool { return r.byAge[i].since.After(t.since) })
 		r.byAge = slices.Insert(r.byAge, i, t)
@@ -169,7 +112,13 @@ func (r *keyring) put(t *heldTicket) {
 
 func (r *keyring) remove(t *heldTicket) {
 	is := func(other *heldTicket) bool { return other == t }
-	r.byAge = slices.DeleteFunc(r.byAge, is)
+	if !t.issued {
+		r.byAge = slices.DeleteFunc(r.byAge, is)
+	}
+	delete(r.byDAG[t.dag], t.scope)
+	if len(r.byDAG[t.dag]) == 0 {
+		delete(r.byDAG, t.dag)
+	}
 	delete(r.internet, t)
 	delete(r.byScope, t.scope)
 	delete(r.byKey, string(t.key.Hash()))
@@ -269,9 +218,16 @@ func (h *Holders) replace(s share.Share) (internet bool) {
 	}
 	for _, t := range before {
 		internet = internet || t.Internet
-		if h.ring.byScope[t.scope] == nil && t.ended() == nil {
+		if h.ring.byScope[t.scope] != nil {
+			continue
+		}
+		if t.ended() == nil {
 			h.announceWithdrawal(t)
 		}
+		h.dropGrants(t.scope)
+	}
+	if len(s.Tickets) == 0 {
+		h.sharing.remove(blocks)
 	}
 	return internet
 }
@@ -298,6 +254,32 @@ func (h *Holders) ticketReaching(ctx context.Context, c cid.Cid, fits func(*held
 		}
 	}
 	return nil
+}
+
+// ProvenRoot implements access.Tickets.
+func (h *Holders) ProvenRoot(c cid.Cid) bool {
+	if !c.Defined() {
+		return false
+	}
+	t := lookup(h, func(r keyring) *heldTicket { return r.withRoot(c) })
+	return t != nil && t.Proof
+}
+
+// LegacyDAGs implements access.Tickets.
+func (h *Holders) LegacyDAGs(ctx context.Context) (dags []*dag.Set) {
+	legacy := lookup(h, func(r keyring) (list []*heldTicket) {
+		for _, t := range r.byScope {
+			if !t.Proof && r.withRoot(t.Root) != nil {
+				list = append(list, t)
+			}
+		}
+		return list
+	})
+	for _, t := range legacy {
+		h.walkDAG(ctx, t)
+		dags = append(dags, t.dag.blocks.Load())
+	}
+	return dags
 }
 
 // Advertises reports whether key is that of a valid ticket whose root or head is stored.

@@ -18,7 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
 // protocolID is the proof of a ticket: one request and one answer on a stream.
@@ -122,7 +122,7 @@ func (h *Holders) exchangeProofs(ctx context.Context, p peer.ID, t *heldTicket) 
 		return ticket.ErrWithdrawn
 	}
 	h.revoke(p, t)
-	return fmt.Errorf("%w, and peer %s has proven none", labels.ErrPrivate, p)
+	return fmt.Errorf("%w, and peer %s has proven none", access.ErrPrivate, p)
 }
 
 func (h *Holders) ask(ctx context.Context, p peer.ID, t *heldTicket, as role) ([]byte, error) {

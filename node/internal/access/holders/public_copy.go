@@ -61,7 +61,8 @@ func (f *publicFetch) getCopy(ctx context.Context, c cid.Cid) (block.Block, erro
 // fetchCopy is getMissing for a hidden block, and records its public copy.
 func (f *publicFetch) fetchCopy(ctx context.Context, c cid.Cid) (block.Block, error) {
 	defer f.h.seek(c)()
-	holders := slices.DeleteFunc(f.h.net.Host.Network().Peers(), func(p peer.ID) bool { return !f.h.holdsTicketFor(p, c) })
+	label := f.h.o.Blocks.Status(c).Label
+	holders := slices.DeleteFunc(f.h.net.Host.Network().Peers(), func(p peer.ID) bool { return f.h.Proof(p, c, label) == 0 })
 	likely := append(f.likelyHolders(), f.avoid(holders...)...)
 
 	var asking sync.WaitGroup
@@ -79,7 +80,7 @@ func (f *publicFetch) fetchCopy(ctx context.Context, c cid.Cid) (block.Block, er
 		return block.Block{}, err
 	}
 
-	if err := f.h.o.Labels.AddPublicCopy(ctx, c); err != nil { // a full disk must not stop a read
+	if err := f.h.o.Blocks.AddPublicCopy(ctx, c); err != nil { // a full disk must not stop a read
 		f.h.o.Logger.Debug("cannot cache the public copy of a private block", "err", err)
 	}
 	return b, nil
@@ -144,7 +145,7 @@ func (f *publicFetch) copyFromHolder(ctx context.Context, holder peer.ID, c cid.
 	return b, err == nil && sender == holder
 }
 
-// seek makes Sought report a block until end is called.
+// seek makes isSought report a block until end is called.
 func (h *Holders) seek(c cid.Cid) (end func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -159,8 +160,8 @@ func (h *Holders) seek(c cid.Cid) (end func()) {
 	}
 }
 
-// Sought reports whether a public read is looking for a hidden block, whose CID is then no secret.
-func (h *Holders) Sought(c cid.Cid) bool {
+// isSought reports whether a public read is looking for a hidden block, whose CID is then no secret.
+func (h *Holders) isSought(c cid.Cid) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.sought[c] > 0

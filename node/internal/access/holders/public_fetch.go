@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
 // aheadMax limits the background requests of one public fetch, to about one window of read-ahead.
@@ -22,6 +23,7 @@ const aheadMax = 32
 // gives away nothing but the liar's own copy. public_copy.go fetches the blocks that are hidden here.
 type publicFetch struct {
 	h          *Holders
+	view       access.View
 	open       *session
 	newSession func(*heldTicket) *session
 	beginning  sync.Once
@@ -30,18 +32,22 @@ type publicFetch struct {
 	mu       sync.Mutex           // guards the following fields
 	sessions map[peer.ID]*session // to the avoided holders that have vouched for a block
 	searched bool                 // all avoided holders were asked about the first block
-	avoided  map[peer.ID]bool     // holders of the hidden blocks that were wanted
+	avoided  map[peer.ID]bool     // holders of hidden or unknown blocks
+	cleared  map[peer.ID]uint64   // peers without unknown blocks, and Holders.changes when that was checked
 	copying  map[cid.Cid]*copyFetch
 }
 
-func newPublicFetch(r *Reader) *publicFetch {
+// newPublicFetch takes over the session open.
+func newPublicFetch(r *Reader, view access.View, open *session) *publicFetch {
 	return &publicFetch{
 		h:          r.h,
-		open:       r.open,
+		view:       view,
+		open:       open,
 		newSession: r.newSession,
 		ahead:      make(chan struct{}, aheadMax),
 		sessions:   make(map[peer.ID]*session),
 		avoided:    make(map[peer.ID]bool),
+		cleared:    make(map[peer.ID]uint64),
 		copying:    make(map[cid.Cid]*copyFetch),
 	}
 }
@@ -49,9 +55,11 @@ func newPublicFetch(r *Reader) *publicFetch {
 // begin must precede the first request. A read of stored blocks never pays for it.
 func (f *publicFetch) begin(ctx context.Context) {
 	f.beginning.Do(func() {
-		for _, t := range lookup(f.h, keyring.received) {
-			if mayHaveUnknownBlocks(t) && !t.Live {
-				f.h.walkDAG(ctx, t) // it may be complete by now
+		for _, p := range f.h.net.Host.Network().Peers() {
+			for _, t := range f.h.provenTickets(p) {
+				if mayHaveUnknownBlocks(t) && !t.Live {
+					f.h.walkDAG(ctx, t) // it may be complete by now
+				}
 			}
 		}
 		f.open.Avoid(f.avoids)
@@ -68,22 +76,37 @@ func mayHaveUnknownBlocks(t *heldTicket) bool {
 	return t.Live || unfinished
 }
 
+// avoids is asked for each block, so it goes through a peer's tickets only after a change.
 func (f *publicFetch) avoids(p peer.ID) bool {
+	changes := f.h.changes.Load()
 	f.mu.Lock()
 	avoided := f.avoided[p]
+	checked, wasCleared := f.cleared[p]
 	f.mu.Unlock()
-	return avoided || f.h.hasProven(p, mayHaveUnknownBlocks)
+	if avoided || (wasCleared && checked == changes) {
+		return avoided
+	}
+
+	avoided = slices.ContainsFunc(f.h.provenTickets(p), mayHaveUnknownBlocks)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if avoided {
+		f.avoided[p] = true
+	} else {
+		f.cleared[p] = changes
+	}
+	return avoided
 }
 
 // get fetches a block that is missing or hidden.
 func (f *publicFetch) get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	f.begin(ctx)
-	if f.h.Hides(ctx, c) {
+	if f.view.Hides(ctx, c) {
 		return f.getCopy(ctx, c)
 	}
 
 	b, err := f.getMissing(ctx, c)
-	if err == nil && f.h.o.Labels.Hidden(ctx, c) { // it has come by a ticket or an add meanwhile
+	if err == nil && f.view.Hides(ctx, c) && f.h.o.Blocks.Status(c).Origin != access.Unlabelled { // it has come by a ticket or an add meanwhile
 		return f.getCopy(ctx, c)
 	}
 	return b, err
@@ -117,7 +140,7 @@ func (f *publicFetch) prefetch(ctx context.Context, cids []cid.Cid) {
 	f.begin(ctx)
 	var missing []cid.Cid
 	for _, c := range cids {
-		if f.h.Hides(ctx, c) {
+		if f.view.Hides(ctx, c) {
 			f.prefetchCopy(c)
 		} else {
 			missing = append(missing, c)

@@ -1,6 +1,7 @@
 package holders
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -16,7 +17,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
+	"github.com/p2pnode/p2pnode/node/internal/outage"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
@@ -31,28 +33,30 @@ type Reader struct {
 	newSession func(*heldTicket) *session
 	open       *session                // for public blocks, and those of legacy tickets
 	public     *publicFetch            // nil unless it reads for a stranger
-	repairs    atomic.Bool             // see Repair
+	hold       func(access.Scope)      // keeps a ticket for as long as the fetch lasts
 	first      atomic.Pointer[cid.Cid] // see Begin
 
 	fallbackOnce sync.Once
 	fallback     *session // see fallbackFor
 
-	rootAudience chan audience // holds one value, and is empty while the network is asked; see rootIsPublic
+	entries entries // see ticketless.go
 
 	mu       sync.Mutex // guards the following fields
-	sessions map[labels.Scope]*session
+	sessions map[access.Scope]*session
 	last     *session         // the session that was asked last
 	linked   map[string]route // by multihash, where the route of the linking node differs from the block's own
-	within   bool             // a private node was read
+	named    cid.Cid          // see enter
+
+	repairsPrivate bool // see Repair
 }
 
 // NewReader starts a fetch on an online node. The fetch lasts until ctx ends. observe, if not nil, is
-// passed to exchange.Session.Observe. With public set, the fetch acts for a stranger and treats private
-// blocks as missing.
-func (h *Holders) NewReader(ctx context.Context, public bool, observe func(peer.ID, cid.Cid, int)) *Reader {
-	r := &Reader{h: h, sessions: make(map[labels.Scope]*session), linked: make(map[string]route)}
-	r.rootAudience = make(chan audience, 1)
-	r.rootAudience <- audienceUnknown
+// passed to exchange.Session.Observe. Unless the view is the owner's, the fetch acts for a stranger, and treats
+// the blocks that the view hides as missing.
+func (h *Holders) NewReader(ctx context.Context, view access.View, observe func(peer.ID, cid.Cid, int)) *Reader {
+	r := &Reader{h: h, sessions: make(map[access.Scope]*session), linked: make(map[string]route)}
+	r.entries = newEntries()
+	r.hold = func(scope access.Scope) { context.AfterFunc(ctx, h.hold(scope)) }
 	r.newSession = func(t *heldTicket) *session {
 		ctx, cancel := ctx, context.CancelFunc(nil)
 		if t != nil {
@@ -60,7 +64,7 @@ func (h *Holders) NewReader(ctx context.Context, public bool, observe func(peer.
 		}
 		s := &session{Session: h.net.Exchange.Session(ctx), ticket: t, done: ctx.Done(), cancel: cancel}
 		if patience := redial.PatienceOf(ctx); patience.Limit > 0 {
-			s.wait = h.newWait(s, patience, r.root)
+			s.wait = h.waits.New(outage.Fetch{Session: s.Session, Done: s.done, Patience: patience, Root: r.root, DAG: &s.dag, Ticket: h.awaited(t)})
 		}
 		if observe != nil {
 			s.Observe(observe)
@@ -69,8 +73,8 @@ func (h *Holders) NewReader(ctx context.Context, public bool, observe func(peer.
 	}
 	r.open = r.newSession(nil)
 	r.last = r.open
-	if public {
-		r.public = newPublicFetch(r)
+	if view.Reader() != access.Owner {
+		r.public = newPublicFetch(r, view, r.open)
 	}
 	return r
 }
@@ -94,11 +98,13 @@ func (r *Reader) link(c cid.Cid, way route) {
 // Begin notes that the blocks which are asked for may be below c. Those of a legacy ticket have no labels, and this
 // keeps their CIDs from the DHT.
 func (r *Reader) Begin(c cid.Cid) {
-	if r.first.Load() == nil {
-		r.first.CompareAndSwap(nil, new(c))
+	way := r.h.route(c)
+	isFirst := r.first.Load() == nil && r.first.CompareAndSwap(nil, new(c))
+	if isFirst && way.label.Origin == access.Ticket && r.public == nil {
+		r.hold(way.label.Scope) // it may read stored blocks for long, before it needs a session
 	}
-	if way := r.h.route(c); way.unlisted && !way.private {
-		key, _ := r.h.Unlisted(c)
+	if way.unlisted && !way.private {
+		key, _ := r.h.searchKey(c)
 		r.open.SearchBy(key)
 	}
 }
@@ -113,11 +119,11 @@ func (r *Reader) root() cid.Cid {
 
 // Repair notes that c is fetched on its own because it was lost, and so must be traced back to its ticket.
 func (r *Reader) Repair(ctx context.Context, c cid.Cid) {
-	r.repairs.Store(true)
-	private := r.h.o.Labels.Private(ctx, c)
-	if r.h.o.Labels.Exposed(c) {
+	status := r.h.o.Blocks.SettledStatus(ctx, c)
+	if status.Public {
 		return
 	}
+	private := status.Origin != access.Unlabelled
 	t := r.h.ticketReaching(ctx, c, func(t *heldTicket) bool { return t.issued || (!private && !t.Proof) })
 	if t != nil && !t.Proof {
 		r.Begin(t.Root)
@@ -126,7 +132,7 @@ func (r *Reader) Repair(ctx context.Context, c cid.Cid) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.within = r.within || private
+	r.repairsPrivate = r.repairsPrivate || private
 }
 
 // Read notes a block that the fetch has read, from the store or the network. Its links inherit its route, and its
@@ -136,34 +142,32 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 		return
 	}
 
-	r.h.o.Labels.Private(ctx, b.Cid()) // waits until Labels knows whether a pin makes it public
+	r.h.o.Blocks.SettledStatus(ctx, b.Cid()) // waits until the labels know whether a pin makes it public
 	way := r.routeBelow(ctx, b.Cid())
-	if !way.private && r.h.o.Labels.Empty() {
+	if !way.private && r.h.o.Blocks.Empty() {
 		return
 	}
 
 	links, _ := codec.Links(b) // the caller reports a block that cannot be parsed
-	t := lookup(r.h, func(ring keyring) *heldTicket { return ring.byScope[way.scope] })
-	label := way.scope
+	t := lookup(r.h, func(ring keyring) *heldTicket { return ring.byScope[way.label.Scope] })
+	label := way.label
 	if t != nil {
-		label = t.labelScope()
+		label = t.label()
 	}
 	if !way.private {
 		way = route{}
-	} else if len(links) > 0 {
-		r.mu.Lock()
-		r.within = true
-		r.mu.Unlock()
+	} else if len(links) > 0 && !way.entry.Defined() {
+		r.enter(b.Cid())
 	}
 
 	// The reader remembers a link's route only where it differs from the one that the link has by itself.
 	for _, l := range links {
 		if way.private {
-			r.h.o.Labels.Claim(ctx, label, l.Cid)
+			r.h.o.Blocks.Claim(ctx, label, l.Cid)
 		}
 		own := r.h.route(l.Cid)
-		otherTicket := way.private && own.scope != label
-		if own.private != way.private || otherTicket {
+		otherTicket := way.private && own.label != label
+		if own.private != way.private || otherTicket || way.entry.Defined() {
 			r.link(l.Cid, way)
 		}
 	}
@@ -171,36 +175,31 @@ func (r *Reader) Read(ctx context.Context, b block.Block) {
 
 // sessionFor returns the session in which a missing block is asked for, after labelling the block if that is private.
 func (r *Reader) sessionFor(ctx context.Context, c cid.Cid) (*session, error) {
-	r.h.o.Labels.Private(ctx, c) // waits until Labels knows whether a pin makes it public
+	r.h.o.Blocks.SettledStatus(ctx, c) // waits until the labels know whether a pin makes it public
 	way := r.route(c)
 	var t *heldTicket
-	if way.private {
+	if way.private && !way.entry.Defined() {
 		t = r.h.ticketFor(ctx, way, c)
 	}
-	if t == nil && way.private && r.isWithin() && !r.rootIsPublic(ctx) {
-		return nil, &refusal{errors.New("a block of private content is missing, and this node has no ticket for it")}
+	if t == nil && way.private && !r.mayAskInPublic(ctx, way) {
+		return nil, &refusal{errNoTicket}
 	}
+
 	r.mu.Lock()
 	s := r.open
 	switch {
 	case t != nil && t.Proof:
 		s = r.sessionOf(t)
-	case way.private:
-		// The caller has named a block of which only a label is left, or a legacy share has it.
+	case way.private && !way.entry.Defined() && (t != nil || !r.named.Defined()):
+		// A legacy share has it, or the caller has named a block of which only a label is left.
 		r.linked[string(c.Hash())] = route{}
 	}
 	r.last = s
 	r.mu.Unlock()
 	if s != r.open {
-		r.h.o.Labels.Claim(ctx, t.labelScope(), c)
+		r.h.o.Blocks.Claim(ctx, t.label(), c)
 	}
 	return s, nil
-}
-
-func (r *Reader) isWithin() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.within
 }
 
 // sessionOf returns the session of a ticket. It is called with mu held.
@@ -230,7 +229,7 @@ func (r *Reader) retire(s *session) bool {
 // fallbackFor returns the session of a valid ticket for a block that a pin has made public here, or nil. The block may
 // be private everywhere else. Starting the session proves the ticket, so its holders answer public wants too.
 func (r *Reader) fallbackFor(ctx context.Context, c cid.Cid) *session {
-	if !r.h.o.Labels.Exposed(c) {
+	if !r.h.o.Blocks.Status(c).Public {
 		return nil
 	}
 	r.fallbackOnce.Do(func() {
@@ -243,7 +242,7 @@ func (r *Reader) fallbackFor(ctx context.Context, c cid.Cid) *session {
 	return r.fallback
 }
 
-// Get fetches a block that the store lacks, or that Hides hides. It may give the bytes to loan, unless that is nil or
+// Get fetches a block that the store lacks, or that the view hides. It may give the bytes to loan, unless that is nil or
 // the fetch is public, and then returns the zero block.
 func (r *Reader) Get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (block.Block, error) {
 	if r.public != nil {
@@ -267,16 +266,6 @@ func (r *Reader) Get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (block.
 	if fallback != nil && fallback != s && errors.Is(err, block.ErrNotFound) {
 		if b, err := fallback.get(ctx, c, loan); err == nil { // it also finds holders that are not connected
 			return b, nil
-		}
-	}
-
-	// A private block that has arrived in public may lose its label.
-	if err == nil && s == r.open {
-		if way := r.h.route(c); way.private && r.h.ticketFor(ctx, way, c) == nil {
-			r.h.o.Labels.Reveal(c) // its ticket is gone, and a peer serves it without one
-			if c.Type() != cid.Raw {
-				_ = r.h.o.Labels.Save(ctx) // or its links are refused after a restart; a full disk must not stop a read
-			}
 		}
 	}
 	return b, err
@@ -311,7 +300,7 @@ func (r *Reader) FetchDAG(ctx context.Context, root cid.Cid, o exchange.FetchOpt
 	}
 
 	// A swarm would walk the private nodes in the store, and name their missing leaves. So those go block by block.
-	if !r.h.Hides(ctx, root) && !r.h.Secret(root) {
+	if !r.public.view.Hides(ctx, root) && !r.h.o.Blocks.Secret(root) {
 		r.public.begin(ctx)
 		r.fetchDAG(ctx, r.open, root, o)
 	}
@@ -341,12 +330,8 @@ func (r *Reader) Progress() exchange.Progress {
 			p.Arriving += more.Arriving
 		}
 	}
-	switch {
-	case s.wait == nil:
-	case s.wait.awaitsFirstAnswer():
-		p.Phase = string(redial.PeerSilent)
-	case s.wait.waiting.Load():
-		p.Phase = string(redial.PeerAway)
+	if s.wait != nil {
+		p.Phase = cmp.Or(s.wait.Phase(), p.Phase)
 	}
 	return p
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
 // receiptProtocolID tells the issuer of a live ticket which version a follower has. Release 0.3 lacks it.
@@ -116,7 +116,7 @@ func (h *Holders) sendReceipt(ctx context.Context, t *heldTicket) error {
 }
 
 func (h *Holders) respondReceipt(_ context.Context, s network.Stream, request []byte) []byte {
-	scope := labels.Scope(request)
+	scope := access.Scope(request)
 	_, root, err := cid.CidFromBytes(request[receiptRootOffset:])
 	if t := h.validTicket(scope); t != nil && t.issued && err == nil {
 		r := Receipt{root, binary.BigEndian.Uint64(request[len(scope):])}

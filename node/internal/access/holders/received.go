@@ -6,27 +6,27 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 )
 
 const (
 	// receivedPrefix and a ticket's ID are the key of a receivedRecord.
 	receivedPrefix = "/received"
-	// receivedMax is how many tickets of other issuers a node keeps. The oldest are dropped first; their blocks stay
-	// private.
-	receivedMax = 256
+	// receivedMax is how many tickets of other issuers a node keeps. The oldest one that is not in use makes room for a
+	// new one; its blocks stay private.
+	receivedMax = 8192
+	// openTime is how long a ticket is in use after it was opened, since its fetch is a call of its own.
+	openTime = time.Minute
 	// idleTime is how long a ticket is kept without its root. After it the CID is a public one again.
 	idleTime = 24 * time.Hour
 )
@@ -36,7 +36,6 @@ type receivedRecord struct {
 	Ticket    string    `json:"ticket"`
 	Opened    time.Time `json:"opened"`
 	Withdrawn bool      `json:"withdrawn,omitempty"`
-	Unproven  bool      `json:"unproven,omitempty"` // see ticketDAG.issuerUnproven
 
 	Head namesys.Head `json:"head,omitzero"`
 }
@@ -64,7 +63,6 @@ func readReceived(ctx context.Context, state ds.Read) (tickets []*heldTicket, _ 
 		if given, err := ticket.Parse(r.Ticket); err == nil {
 			t := newHeldTicket(given, r.Opened)
 			t.withdrawn, t.head = r.Withdrawn, r.Head
-			t.dag.issuerUnproven.Store(r.Unproven)
 			tickets = append(tickets, t)
 		}
 	}
@@ -92,10 +90,7 @@ func (h *Holders) Restore(ctx context.Context, state ds.Read) error {
 		h.ring.put(t)
 		h.mu.Unlock()
 	}
-	all := lookup(h, keyring.received)
-	for _, t := range all[:max(len(all)-receivedMax, 0)] {
-		h.forget(ctx, t)
-	}
+	h.forgetUnused(ctx, receivedMax)
 	return nil
 }
 
@@ -108,6 +103,10 @@ func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
 	}
 	h.receiving.Lock()
 	defer h.receiving.Unlock()
+	if err := h.makeRoom(ctx, t); err != nil {
+		return err
+	}
+
 	h.mu.Lock()
 	old := h.ring.withKey(t.key)
 	if old != nil && old.issued {
@@ -117,36 +116,55 @@ func (h *Holders) Receive(ctx context.Context, given ticket.Ticket) error {
 	if old != nil && old.scope == t.scope {
 		t.dag, t.head = old.dag, old.head
 	}
-	if old == nil || old.scope != t.scope || old.Peer.ID != t.Peer.ID {
-		t.dag.issuerUnproven.Store(true)
-	}
 	h.ring.put(t)
-	all := h.ring.received()
 	h.mu.Unlock()
 	if t.Proof {
 		h.save(ctx, t)
-	}
-	if len(all) > receivedMax {
-		h.forget(ctx, all[max(slices.IndexFunc(all, func(t *heldTicket) bool { return !h.followed(t) }), 0)])
 	}
 	h.Reconsider()
 	return nil
 }
 
-// noteProof records the first proof of a received ticket by its issuer. The fetch does not wait for the disk.
-func (h *Holders) noteProof(p peer.ID, s labels.Scope) {
-	current := func(r keyring) *heldTicket { return r.byScope[s] }
-	t := lookup(h, current)
-	if t == nil || t.Peer.ID != p || !t.dag.issuerUnproven.Swap(false) {
-		return
-	}
-	h.spawn(func(ctx context.Context) {
-		h.receiving.Lock()
-		defer h.receiving.Unlock()
-		if t := lookup(h, current); t != nil {
-			h.save(context.WithoutCancel(ctx), t)
+// makeRoom forgets what stands in the way of a new ticket, unless that is in use. It is called with receiving held.
+func (h *Holders) makeRoom(ctx context.Context, t *heldTicket) error {
+	old := lookup(h, func(r keyring) *heldTicket { return r.withKey(t.key) })
+	switch {
+	case old == nil:
+		if !h.forgetUnused(ctx, receivedMax-1) {
+			return fmt.Errorf("%d received tickets are in use, which is the limit; let some downloads finish, or remove private pins", receivedMax)
 		}
-	})
+	case old.issued, old.scope == t.scope:
+	case h.isInUse(ctx, old):
+		return fmt.Errorf("a ticket with the same secret is in use for other content, %s; ask the sender for a new one", old.Root)
+	default:
+		h.forget(ctx, old)
+	}
+	return nil
+}
+
+// forgetUnused forgets the oldest received tickets that are not in use, and reports whether at most keep are left. It is
+// called with receiving held.
+func (h *Holders) forgetUnused(ctx context.Context, keep int) bool {
+	excess := lookup(h, func(r keyring) int { return len(r.byAge) - keep })
+	if excess <= 0 {
+		return true
+	}
+	for _, t := range lookup(h, keyring.received) {
+		if h.isInUse(ctx, t) {
+			continue
+		}
+		h.forget(ctx, t)
+		excess--
+		if excess == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// isInUse reports whether a fetch, an unfinished download or a pin needs a received ticket.
+func (h *Holders) isInUse(ctx context.Context, t *heldTicket) bool {
+	return time.Since(t.since) < openTime || h.isFetched(t) || h.o.Keeps(ctx, t.content())
 }
 
 // save writes the record of a ticket. A fetch needs no record, so a full or read-only disk does not stop it.
@@ -157,7 +175,7 @@ func (h *Holders) save(ctx context.Context, t *heldTicket) {
 }
 
 func (h *Holders) write(ctx context.Context, t *heldTicket) error {
-	value, err := json.Marshal(receivedRecord{Ticket: t.String(), Opened: t.since.UTC(), Withdrawn: t.withdrawn, Unproven: t.dag.issuerUnproven.Load(), Head: t.head})
+	value, err := json.Marshal(receivedRecord{Ticket: t.String(), Opened: t.since.UTC(), Withdrawn: t.withdrawn, Head: t.head})
 	if err != nil {
 		return err
 	}
@@ -168,6 +186,7 @@ func (h *Holders) write(ctx context.Context, t *heldTicket) error {
 func (h *Holders) forget(ctx context.Context, t *heldTicket) {
 	h.mu.Lock()
 	h.ring.remove(t)
+	h.dropGrants(t.scope)
 	h.mu.Unlock()
 	if !t.Proof {
 		return
@@ -178,18 +197,18 @@ func (h *Holders) forget(ctx context.Context, t *heldTicket) {
 }
 
 // Prune forgets the received tickets that have ended or are idle, and whose root is not stored, and drops the
-// labels of blocks that are gone for good. gone is that of labels.PruneOptions.
+// labels of blocks that are gone for good. gone is that of access.PruneOptions.
 func (h *Holders) Prune(ctx context.Context, gone func(context.Context, []cid.Cid) []cid.Cid) error {
 	h.receiving.Lock()
 	for _, t := range lookup(h, keyring.received) {
 		_, err := h.o.Store.Size(ctx, t.content())
-		if errors.Is(err, block.ErrNotFound) && (t.ended() != nil || time.Since(t.since) > idleTime) && !h.fetching(t) {
+		if errors.Is(err, block.ErrNotFound) && (t.ended() != nil || time.Since(t.since) > idleTime) && !h.isFetched(t) {
 			h.forget(ctx, t)
 		}
 	}
 	h.receiving.Unlock()
 
-	o := labels.PruneOptions{Gone: gone, Resumable: h.resumable}
+	o := access.PruneOptions{Gone: gone, Resumable: h.resumable}
 	waiting, err := h.pruneLabels(ctx, o)
 	if waiting && h.repruning.CompareAndSwap(false, true) {
 		h.spawn(func(ctx context.Context) {
@@ -202,18 +221,19 @@ func (h *Holders) Prune(ctx context.Context, gone func(context.Context, []cid.Ci
 	return err
 }
 
-func (h *Holders) pruneLabels(ctx context.Context, o labels.PruneOptions) (waiting bool, _ error) {
-	done, err := h.o.Labels.Prune(ctx, o)
-	for _, s := range done.Emptied {
-		if t := h.validTicket(s); t != nil {
+func (h *Holders) pruneLabels(ctx context.Context, o access.PruneOptions) (waiting bool, _ error) {
+	done, err := h.o.Blocks.Prune(ctx, o)
+	for _, label := range done.Emptied {
+		if t := h.validTicket(label.Scope); t != nil {
 			t.dag.whole.Store(false)
+			h.changes.Add(1)
 		}
 	}
 	return done.Waiting, err
 }
 
-// resumable implements labels.PruneOptions.Resumable.
-func (h *Holders) resumable(s labels.Scope) (newest cid.Cid, resumable bool) {
+// resumable implements access.PruneOptions.Resumable.
+func (h *Holders) resumable(s access.Scope) (newest cid.Cid, resumable bool) {
 	t := h.validTicket(s)
 	if t == nil {
 		return cid.Undef, false
@@ -233,10 +253,28 @@ func (h *Holders) ReceivedKeys(root cid.Cid) (keys []cid.Cid) {
 	return keys
 }
 
-// fetching reports whether a fetch runs under a ticket.
-func (h *Holders) fetching(t *heldTicket) bool {
+// hold makes a ticket count as fetched until release is called.
+func (h *Holders) hold(scope access.Scope) (release func()) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.reading[scope]++
+	return func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.reading[scope]--
+		if h.reading[scope] == 0 {
+			delete(h.reading, scope)
+		}
+	}
+}
+
+// isFetched reports whether a fetch runs under a ticket, or follows it.
+func (h *Holders) isFetched(t *heldTicket) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
+	if h.reading[t.scope] > 0 {
+		return true
+	}
 	for s := range h.sessions {
 		if s.ticket.scope == t.scope {
 			return true

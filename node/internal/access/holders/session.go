@@ -21,6 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/outage"
 )
 
 // lateTime is how long after the end of a fetch the blocks that it has asked for may still arrive.
@@ -29,15 +30,15 @@ const lateTime = 10 * time.Second
 // A session fetches the blocks of one ticket, or public blocks.
 type session struct {
 	*exchange.Session
-	ticket      *heldTicket // nil for public blocks
-	wait        *wait       // nil if the fetch fails when its sources are lost
+	ticket      *heldTicket  // nil for public blocks
+	wait        *outage.Wait // nil if the fetch fails when its sources are lost
 	done        <-chan struct{}
 	cancel      context.CancelFunc
 	dag         atomic.Pointer[cid.Cid] // root that is fetched as a whole, if any
 	issuerAsked atomic.Bool             // the issuer has answered, or issuerWait has passed
 	ended       atomic.Pointer[error]   // why the ticket is no longer valid
 
-	releaseLabels func() // ends its labels.Labels.Use; it may be repeated
+	releaseLabels func() // ends its access.Blocks.Use; it may be repeated
 
 	follows atomic.Bool // it fetches nothing, but keeps the proofs for the other sessions of its ticket
 }
@@ -51,7 +52,7 @@ func (s *session) end(why error) {
 func (s *session) get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (block.Block, error) {
 	get := adapter.Of(s.Session).GetOnLoan
 	if s.wait != nil && s.ended.Load() == nil {
-		get = s.wait.get
+		get = s.wait.Get
 	}
 	b, err := get(ctx, c, loan)
 	if why := s.ended.Load(); why != nil && err != nil && ctx.Err() == nil {
@@ -67,11 +68,33 @@ func (s *session) refetch(ctx context.Context, c cid.Cid) (b block.Block, sender
 	if s.wait == nil {
 		return s.Refetch(ctx, c)
 	}
-	b, err = s.wait.retry(ctx, c, func() (b block.Block, err error) {
+	b, err = s.wait.Retry(ctx, c, func() (b block.Block, err error) {
 		b, sender, err = s.Refetch(ctx, c)
 		return b, err
 	})
 	return b, sender, err
+}
+
+// awaited describes the ticket of a session to its wait. It returns nil for nil.
+func (h *Holders) awaited(t *heldTicket) *outage.Ticket {
+	if t == nil {
+		return nil
+	}
+	awaited := &outage.Ticket{
+		Key:        t.key,
+		Internet:   t.Internet,
+		Proven:     func(p peer.ID) bool { return h.mayLearnCIDs(p, t) },
+		Prove:      func(ctx context.Context, p peer.ID) error { return h.prove(ctx, p, t) },
+		FindIssuer: func(ctx context.Context) { h.findIssuer(ctx, t) },
+		Contact: func() (running, slow bool) {
+			c := t.dag.consulted.Load()
+			return c.running(), c != nil && c.slow.Load()
+		},
+	}
+	if !t.issued {
+		awaited.Issuer = t.Peer
+	}
+	return awaited
 }
 
 // refusal is the error for a missing block that no valid ticket grants.
@@ -85,7 +108,7 @@ func (r *refusal) Unwrap() []error { return []error{r.why, block.ErrNotFound} }
 func (h *Holders) restrict(s *session) {
 	t := s.ticket
 	h.meetIssuer(t)
-	s.releaseLabels = h.o.Labels.Use(t.labelScope())
+	s.releaseLabels = h.o.Blocks.Use(t.label())
 	s.SearchBy(t.key)
 
 	// The keyring may have a newer entry for the ticket than the session has. Only the session of a valid ticket is

@@ -12,6 +12,8 @@ import (
 	"github.com/multiformats/go-multihash"
 	"github.com/multiformats/go-multistream"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
 // vouchProtocolID asks a peer which of some blocks it would serve to a stranger. Release 0.3 lacks it, and releases
@@ -48,8 +50,8 @@ func (h *Holders) servesInPublic(ctx context.Context, p peer.ID, c cid.Cid) bool
 	if h.isOutsider(p) || h.o.Denies(c) {
 		return false
 	}
-	_, err := h.o.Store.Size(ctx, c) // a label precedes its block, so the block must be seen first
-	return err == nil && !h.o.Labels.Hidden(ctx, c)
+	_, err := h.o.Blocks.For(access.Peer).Size(ctx, c)
+	return err == nil
 }
 
 // A vouchQueue holds the requests to one peer, so that a silent peer delays no other's.
@@ -121,8 +123,7 @@ func (h *Holders) sentInPublic(ctx context.Context, sender peer.ID, c cid.Cid) b
 
 // isUnproven reports whether this node knows of no reason why a connected peer would send it a private block.
 func (h *Holders) isUnproven(p peer.ID, c cid.Cid) bool {
-	label, _ := h.o.Labels.Scope(c)
-	if label.IsAttachment() || h.CameFrom(p, c) || h.isOutsider(p) {
+	if h.o.Blocks.Status(c).Origin == access.Attachment || h.CameFrom(p, c) || h.isOutsider(p) {
 		return false
 	}
 	h.mu.RLock()

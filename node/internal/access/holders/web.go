@@ -51,8 +51,8 @@ func (h *Holders) HasReceived(given ticket.Ticket) bool {
 
 // CameFrom reports whether a block came by a ticket of an issuer.
 func (h *Holders) CameFrom(issuer peer.ID, c cid.Cid) bool {
-	label, _ := h.o.Labels.Scope(c)
-	t := lookup(h, func(r keyring) *heldTicket { return r.byScope[label] })
+	label := h.o.Blocks.Status(c).Label
+	t := lookup(h, func(r keyring) *heldTicket { return r.byScope[label.Scope] })
 	return t != nil && t.Peer.ID == issuer
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
 // Only the issuer knows of a withdrawal. It notifies the receivers that are connected; the others ask it before they
@@ -23,7 +23,7 @@ const (
 )
 
 // validTicket returns the ticket of a scope, or nil if that has ended or is unknown.
-func (h *Holders) validTicket(s labels.Scope) *heldTicket {
+func (h *Holders) validTicket(s access.Scope) *heldTicket {
 	if t := lookup(h, func(r keyring) *heldTicket { return r.byScope[s] }); t != nil && t.ended() == nil {
 		return t
 	}
@@ -89,7 +89,7 @@ func (h *Holders) announceWithdrawal(t *heldTicket) {
 
 // markWithdrawn ends a ticket whose issuer has failed the proof or announced a withdrawal. Its fetches fail, and its
 // blocks go to no other holder.
-func (h *Holders) markWithdrawn(ctx context.Context, scope labels.Scope) {
+func (h *Holders) markWithdrawn(ctx context.Context, scope access.Scope) {
 	h.receiving.Lock()
 	defer h.receiving.Unlock()
 	h.mu.Lock()

@@ -1,5 +1,5 @@
 // Package pin is the root set of pins: complete DAGs that are kept until they are unpinned, advertised by a provider
-// record for their CID, and served to every peer.
+// record for their CID, and served to every peer. A private pin only keeps them.
 //
 // It fetches nothing. Read pin.go first: Set is the smallest retain.RootSet, and the model for a new kind of root.
 // DirectSet pins single blocks, and FollowingSet the newest version of a name or a live ticket.
@@ -23,7 +23,7 @@ type Pin struct {
 	Cid     cid.Cid   `json:"cid"`
 	Name    string    `json:"name,omitempty"`
 	Created time.Time `json:"created"`
-	Private bool      `json:"private,omitempty"`  // restored with an unknown audience: neither advertised nor served
+	Private bool      `json:"private,omitempty"`  // it neither advertises nor publishes its blocks
 	InPlace bool      `json:"in_place,omitempty"` // its leaves may lie in the user's files alone
 	Direct  bool      `json:"direct,omitempty"`   // a record of the DirectSet
 }
@@ -59,6 +59,13 @@ func (s *Set) Put(ctx context.Context, root cid.Cid, name string) error {
 func (s *Set) PutAll(ctx context.Context, roots []cid.Cid, name string) error {
 	return s.UpdateAll(ctx, roots, func(root cid.Cid, old Pin) Pin {
 		return Pin{Cid: root, Name: cmp.Or(name, old.Name), Created: time.Now().UTC()}
+	})
+}
+
+// PutPrivate is Put for a DAG whose blocks are labelled as private. An existing public pin stays public.
+func (s *Set) PutPrivate(ctx context.Context, root cid.Cid, name string) error {
+	return s.Update(ctx, root, func(old Pin) Pin {
+		return Pin{Cid: root, Name: cmp.Or(name, old.Name), Created: time.Now().UTC(), Private: old.Private || !old.Cid.Defined()}
 	})
 }
 

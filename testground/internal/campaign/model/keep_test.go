@@ -52,7 +52,7 @@ func pinnable(m *member, f *file) bool {
 func pin(m *member, f *file) {
 	ctx, cancel := m.within(patience)
 	defer cancel()
-	_, err := m.node.Pin(ctx, f.path(), f.name(), nil)
+	_, err := m.node.PinWithPrivate(ctx, f.path(), f.name(), nil)
 	must(err, "pin %s", f)
 	m.pins[f] = true
 	delete(m.downloads, f)

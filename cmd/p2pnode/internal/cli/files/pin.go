@@ -28,8 +28,9 @@ func pinAddCommand(a *app) *cobra.Command {
 		Short: "Fetch content recursively and pin it",
 		Long: "Fetch all blocks of REF and pin them. Repeating an interrupted command fetches only the\n" +
 			"remainder: the repo keeps the received blocks for 7 days (see \"p2pnode downloads\").\n\n" +
-			"Pinned content is public. If REF is a share or lies in one, that part of it is published. A link\n" +
-			"to other private content makes the command fail, unless a peer sends those bytes in public.\n\n" +
+			"Private content, such as a share or what came by ticket, stays private. Any other pin is public,\n" +
+			"and fails at a link to private content unless a peer sends those bytes in public.\n" +
+			"--with-private publishes in both cases.\n\n" +
 			"With --follow, REF is /ipns/NAME or a live ticket, and the daemon moves the pin to each new\n" +
 			"version. The content of a ticket stays private.",
 		Args:        cobra.MinimumNArgs(1),
@@ -57,7 +58,7 @@ func pinAddCommand(a *app) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&name, "name", "", "name of the pin (default: an existing pin keeps its name)")
 	cmd.Flags().BoolVar(&follow, "follow", false, "keep the pin at the newest version of a name or live ticket")
-	cmd.Flags().BoolVar(&withPrivate, "with-private", false, "also publish all private content that REF links to")
+	cmd.Flags().BoolVar(&withPrivate, "with-private", false, "publish all private content that REF is or links to")
 	env.TimeoutFlag(cmd.Flags(), &timeout)
 	return cmd
 }
@@ -96,6 +97,9 @@ func (a *app) pin(do func(progress func(control.Progress)) (control.Pin, error))
 	m.End()
 	if err != nil {
 		return err
+	}
+	if p.Private {
+		a.Note("pinned as private content; to publish it: p2pnode pin add --with-private %s", p.Cid)
 	}
 	return a.Item(p, p.Cid)
 }

@@ -100,7 +100,7 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 		a.Note("the old pin list is incomplete, so every root found is pinned as \"restored\"; to remove an unwanted one: p2pnode pin rm CID")
 	}
 	if r.Private > 0 {
-		a.Note("%s will not be advertised or served, because the content may be private; to publish one: p2pnode pin add CID", env.Count(r.Private, "pin"))
+		a.Note("%s will not be advertised or served, because the content may be private; to publish one: p2pnode pin add --with-private CID", env.Count(r.Private, "pin"))
 	}
 	if r.Incomplete > 0 {
 		a.Note("blocks are missing below %s, so only the complete parts are pinned; to fetch the rest, with the daemon running: p2pnode pin add CID", env.Count(r.Incomplete, "root"))

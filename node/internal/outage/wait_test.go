@@ -1,4 +1,4 @@
-package holders
+package outage
 
 import (
 	"errors"
@@ -12,14 +12,13 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
-	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestProviderBehindARelayGetsAThirdSeriesOfPunches(t *testing.T) {
 	const seriesTime = 22 * time.Second // with the search and the dial
 	for cause, want := range map[error]int{dialerr.ErrNoHole: 3, errors.New("no answer"): 2} {
-		w := new(Holders).newWait(new(session), redial.Patience{Limit: time.Hour}, nil)
+		w := New(Options{}).New(Fetch{Patience: redial.Patience{Limit: time.Hour}})
 		missing := new(exchange.NotFoundError)
 		missing.Reason.Phase, missing.Reason.Undialable, missing.Reason.DialErr = exchange.PhaseUndialable, 60, cause
 
@@ -41,12 +40,12 @@ func TestProviderBehindARelayGetsAThirdSeriesOfPunches(t *testing.T) {
 func TestIssuerThatGaveUpAHandshakeIsTriedAgain(t *testing.T) {
 	hosts := must.Get(mocknet.WithNPeers(2))
 	defer hosts.Close()
-	holders := &Holders{net: Network{Host: hosts.Hosts()[0]}}
-	var issued ticket.Ticket
-	issued.Peer.ID = hosts.Hosts()[1].ID()
+	waits := New(Options{Host: hosts.Hosts()[0]})
+	issued := &Ticket{Contact: func() (running, slow bool) { return false, false }}
+	issued.Issuer.ID = hosts.Hosts()[1].ID()
 
 	for cause, want := range map[error]bool{new(quic.StatelessResetError): true, errors.New("protocols not supported"): false} {
-		w := holders.newWait(&session{ticket: newHeldTicket(issued, time.Now())}, redial.Patience{Limit: time.Hour}, nil)
+		w := waits.New(Fetch{Ticket: issued, Patience: redial.Patience{Limit: time.Hour}})
 		missing := new(exchange.NotFoundError)
 		missing.Reason.Phase, missing.Reason.DialErr = exchange.PhaseUndialable, fmt.Errorf("agree on a protocol: %w", cause)
 		if got := w.seeksFirstContact(missing); got != want {

@@ -1,19 +1,22 @@
 package labels_test
 
 import (
+	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
 	"testing"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
+	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
-	"github.com/p2pnode/p2pnode/node/internal/access/labels"
+	"github.com/p2pnode/p2pnode/node/internal/access/internal/labels"
 	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -53,6 +56,40 @@ func (r *repo) leaf(data string) block.Block {
 	return b
 }
 
+func ticket(n byte) labels.Label { return labels.Scope{0: 0x80, 1: n}.Label() }
+
+func isPrivate(ctx context.Context, l *labels.Labels, c cid.Cid) bool {
+	status := l.SettledStatus(ctx, c)
+	return status.Origin != labels.Unlabelled && !status.Public
+}
+
+// Every release has written these bytes.
+func TestLabelsOnDisk(t *testing.T) {
+	for stored, origin := range map[string]labels.Origin{
+		"00000000000000000000000000000000": labels.Added,
+		"01000000000000000000000000000000": labels.Withheld,
+		"02000000000000000000000000000000": labels.Archived,
+		"03000000000000000000000000000000": labels.Doubted,
+		"626c6f620102030405060708090a0b0c": labels.Attachment,
+		"0102030405060708090a0b0c0d0e0f10": labels.Ticket,
+		"ffffffffffffffffffffffffffffffff": labels.Unlabelled,
+	} {
+		ctx, written := t.Context(), newRepo(t)
+		c, encoded := written.leaf("a").Cid(), must.Get(hex.DecodeString(stored))
+		l := written.open()
+		l.Claim(ctx, labels.Scope(encoded).Label(), c)
+		must.Succeed(t, l.Save(ctx))
+
+		pages := must.Get(must.Get(written.state.Query(ctx, query.Query{Prefix: "/private"})).Rest())
+		if len(pages) != 1 || !bytes.Equal(pages[0].Value, append(encoded, c.Hash()...)) {
+			t.Errorf("%s: wrote %v", stored, pages)
+		}
+		if got := written.open().Status(c).Origin; got != origin {
+			t.Errorf("%s: read origin %d, want %d", stored, got, origin)
+		}
+	}
+}
+
 type fullState struct{ ds.Batching }
 
 func (fullState) Put(context.Context, ds.Key, []byte) error { return errors.New("disk is full") }
@@ -60,15 +97,15 @@ func (fullState) Put(context.Context, ds.Key, []byte) error { return errors.New(
 func TestLabelIsSavedBeforeItsBlock(t *testing.T) {
 	ctx, r := t.Context(), newRepo(t)
 	b, l := r.leaf("a"), r.open()
-	l.Claim(ctx, labels.Scope{1}, b.Cid())
+	l.Claim(ctx, ticket(1), b.Cid())
 	must.Succeed(r.t, l.Guard(r.store).Put(ctx, b))
-	if s, private := r.open().Scope(b.Cid()); !private || s != (labels.Scope{1}) {
-		t.Errorf("after a crash: %x, private %t", s, private)
+	if got := r.open().Status(b.Cid()); got != (labels.Status{Label: ticket(1)}) {
+		t.Errorf("after a crash: %+v", got)
 	}
 
 	r.state = fullState{r.state}
 	b, l = r.leaf("b"), r.open()
-	l.Claim(ctx, labels.Scope{1}, b.Cid())
+	l.Claim(ctx, ticket(1), b.Cid())
 	if err := l.Guard(r.store).Put(ctx, b); err == nil {
 		t.Error("a block was stored without its label")
 	}
@@ -77,7 +114,7 @@ func TestLabelIsSavedBeforeItsBlock(t *testing.T) {
 
 func TestClaimTakesOnlyMissingBlocks(t *testing.T) {
 	ctx, r := t.Context(), newRepo(t)
-	l, first, second := r.open(), labels.Scope{1}, labels.Scope{2}
+	l, first, second := r.open(), ticket(1), ticket(2)
 	cached, received, missing, own := r.leaf("cached"), r.leaf("received"), r.leaf("missing"), r.leaf("own")
 	l.Claim(ctx, first, received.Cid(), missing.Cid())
 	must.Succeed(r.t, l.Hide(ctx, []cid.Cid{own.Cid()}))
@@ -85,12 +122,12 @@ func TestClaimTakesOnlyMissingBlocks(t *testing.T) {
 	l.Claim(ctx, second, cached.Cid(), received.Cid(), missing.Cid(), own.Cid())
 	must.Succeed(r.t, l.Save(ctx))
 	l = r.open()
-	for c, want := range map[cid.Cid]labels.Scope{received.Cid(): first, missing.Cid(): second, own.Cid(): {}} {
-		if got, private := l.Scope(c); !private || got != want {
-			t.Errorf("%s: got %x, private %t; want %x", c, got, private, want)
+	for c, want := range map[cid.Cid]labels.Label{received.Cid(): first, missing.Cid(): second, own.Cid(): {Origin: labels.Added}} {
+		if got := l.Status(c); got != (labels.Status{Label: want}) {
+			t.Errorf("%s: got %+v, want %+v", c, got, want)
 		}
 	}
-	if l.Private(ctx, cached.Cid()) {
+	if isPrivate(ctx, l, cached.Cid()) {
 		t.Error("a link has made a cached block private")
 	}
 }
@@ -101,17 +138,17 @@ func TestUnreadableRootsExposeNothing(t *testing.T) {
 	must.Succeed(r.t, r.store.Put(ctx, b))
 	r.roots = []refcount.Root{{ID: "pin", Cid: b.Cid(), Class: refcount.Whole | refcount.Public}}
 	must.Succeed(r.t, l.Protect(ctx, b.Cid()))
-	if l.Private(ctx, b.Cid()) {
+	if isPrivate(ctx, l, b.Cid()) {
 		t.Error("a pinned block is private")
 	}
 	r.err = retain.ErrDamaged
 	r.counts.Changed("pin")
 	l.RootChanged(ctx, b.Cid(), refcount.Public)
-	if !l.Private(ctx, b.Cid()) {
+	if !isPrivate(ctx, l, b.Cid()) {
 		t.Error("a block is public although its pin may be gone")
 	}
 	r.err = nil
-	if l.Private(ctx, b.Cid()) {
+	if isPrivate(ctx, l, b.Cid()) {
 		t.Error("a pinned block stays private")
 	}
 }
@@ -121,12 +158,12 @@ func TestALostIndexExposesNothing(t *testing.T) {
 	l, private, public := r.open(), r.leaf("private").Cid(), r.leaf("public").Cid()
 	must.Succeed(r.t, l.Hide(ctx, []cid.Cid{private}))
 	r.indexes.Table("labels").Drop()
-	if l.Empty() || !l.Private(ctx, private) || l.Private(ctx, public) {
+	if l.Empty() || !isPrivate(ctx, l, private) || isPrivate(ctx, l, public) {
 		t.Error("a rebuild has changed the labels")
 	}
 	must.Succeed(r.t, r.state.Put(ctx, ds.NewKey("/private/0000000000000000"), []byte("torn")))
 	r.indexes.Table("labels").Drop()
-	if !l.Private(ctx, private) || l.Empty() {
+	if !isPrivate(ctx, l, private) || l.Empty() {
 		t.Error("a block is public while its label cannot be read")
 	}
 }
@@ -135,7 +172,7 @@ func allGone(_ context.Context, deleted []cid.Cid) []cid.Cid { return deleted }
 
 func TestPrune(t *testing.T) {
 	ctx, r := t.Context(), newRepo(t)
-	l, download := r.open(), labels.Scope{1}
+	l, download := r.open(), ticket(1)
 	kept, deleted, arrived, expected := r.leaf("kept"), r.leaf("deleted"), r.leaf("arrived"), r.leaf("expected")
 	l.Claim(ctx, download, arrived.Cid(), expected.Cid())
 	must.Succeed(r.t, l.Hide(ctx, []cid.Cid{kept.Cid(), deleted.Cid()}))
@@ -144,7 +181,7 @@ func TestPrune(t *testing.T) {
 		t.Helper()
 		o := labels.PruneOptions{
 			Gone:      func(context.Context, []cid.Cid) []cid.Cid { return nil },
-			Resumable: func(s labels.Scope) (cid.Cid, bool) { return cid.Undef, resumable && s == download },
+			Resumable: func(s labels.Scope) (cid.Cid, bool) { return cid.Undef, resumable && s == download.Scope },
 		}
 		if final {
 			o.Gone = allGone
@@ -153,13 +190,13 @@ func TestPrune(t *testing.T) {
 		must.Succeed(r.t, err)
 		want[kept.Cid()], want[arrived.Cid()] = true, true
 		for c, private := range want {
-			if got := r.open().Private(ctx, c); got != private {
+			if got := isPrivate(ctx, r.open(), c); got != private {
 				t.Errorf("%s: %s is private: %t", when, c, got)
 			}
 		}
 	}
 	prune("not compacted", false, false, map[cid.Cid]bool{deleted.Cid(): true, expected.Cid(): true})
-	release := l.Use(labels.Scope{})
+	release := l.Use(labels.Label{Origin: labels.Added})
 	prune("during an add", true, true, map[cid.Cid]bool{deleted.Cid(): true, expected.Cid(): true})
 	release()
 	prune("ticket lives", true, true, map[cid.Cid]bool{deleted.Cid(): false, expected.Cid(): true})
@@ -168,7 +205,7 @@ func TestPrune(t *testing.T) {
 
 func TestOverlappingFetchesKeepOnlyTheLabelsThatTheyNeed(t *testing.T) {
 	ctx, r := t.Context(), newRepo(t)
-	l, followed := r.open(), labels.Scope{2}
+	l, followed := r.open(), ticket(2)
 	stored, newest, old, late, again := r.leaf("stored"), r.leaf("newest"), r.leaf("old"), r.leaf("late"), r.leaf("again")
 	o := labels.PruneOptions{Gone: allGone, Resumable: func(labels.Scope) (cid.Cid, bool) { return newest.Cid(), true }}
 
@@ -176,7 +213,7 @@ func TestOverlappingFetchesKeepOnlyTheLabelsThatTheyNeed(t *testing.T) {
 	l.Claim(ctx, followed, stored.Cid(), newest.Cid(), old.Cid(), late.Cid(), again.Cid())
 	must.Succeed(r.t, r.store.Put(ctx, stored))
 	done, err := l.Prune(ctx, o)
-	if err != nil || !done.Waiting || !l.Private(ctx, old.Cid()) {
+	if err != nil || !done.Waiting || !isPrivate(ctx, l, old.Cid()) {
 		t.Fatalf("during the first fetch: %+v, %v", done, err)
 	}
 
@@ -188,7 +225,7 @@ func TestOverlappingFetchesKeepOnlyTheLabelsThatTheyNeed(t *testing.T) {
 	must.Succeed(r.t, err)
 	reopened := r.open()
 	for _, b := range []block.Block{stored, newest, old, late, again} {
-		if got := reopened.Private(ctx, b.Cid()); got == (b.Cid() == old.Cid()) {
+		if got := isPrivate(ctx, reopened, b.Cid()); got == (b.Cid() == old.Cid()) {
 			t.Errorf("%q is private: %t", b.RawData(), got)
 		}
 	}

@@ -42,34 +42,21 @@ func (l *Labels) loadCopies(ctx context.Context) error {
 	return nil
 }
 
-// Hidden reports whether a block is kept from strangers: it is private, and has no public copy.
-func (l *Labels) Hidden(ctx context.Context, c cid.Cid) bool {
-	return l.Private(ctx, c) && !l.HasPublicCopy(c)
-}
-
-// HasPublicCopy reports whether the bytes of a labelled block have also come from a public source. It does no I/O.
-func (l *Labels) HasPublicCopy(c cid.Cid) bool {
+func (l *Labels) hasPublicCopy(c cid.Cid) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.copies[string(c.Hash())]
 }
 
-// Ticketed reports whether a share or a private pin reaches a block. When in doubt, one does.
-func (l *Labels) Ticketed(ctx context.Context, c cid.Cid) bool {
-	reached, err := l.mayBeReached(ctx, c, refcount.Ticketed)
-	return reached || err != nil
-}
-
 // AddPublicCopy records that the bytes of a block have come from a public source. A label that no root or ticket needs,
 // such as that of a restored cache, is removed instead. After an error the block may be hidden again.
 func (l *Labels) AddPublicCopy(ctx context.Context, c cid.Cid) error {
-	scope, labelled := l.label(c)
-	if !labelled || l.HasPublicCopy(c) {
+	label := l.label(c)
+	if label.isNone() || l.hasPublicCopy(c) {
 		return nil
 	}
 
-	fromNoTicket := scope.isOwn() || scope == Withheld()
-	if fromNoTicket && !l.inUse(Scope{}) && !l.Ticketed(ctx, c) {
+	if l.isNeedless(ctx, c, label) {
 		l.Reveal(c)
 		l.o.Changed(ctx, nil)
 		return l.Save(ctx)
@@ -87,6 +74,16 @@ func (l *Labels) AddPublicCopy(ctx context.Context, c cid.Cid) error {
 	}
 	l.o.Changed(ctx, nil)
 	return l.o.State.Put(ctx, copyKey(hash), nil)
+}
+
+// isNeedless reports whether no ticket, add, share or private pin needs the label of a block. When in doubt, one does.
+func (l *Labels) isNeedless(ctx context.Context, c cid.Cid, label Label) bool {
+	fromNoTicket := label.isOwn() || label.Origin == Withheld
+	if !fromNoTicket || l.inUse(Label{Origin: Added}) {
+		return false
+	}
+	reached, err := l.mayBeReached(ctx, c, refcount.Ticketed)
+	return !reached && err == nil
 }
 
 // DropPublicCopies hides the blocks with public copies again, except for pinned ones and those that keep chooses.
@@ -123,10 +120,7 @@ func (l *Labels) WithholdBelow(ctx context.Context, nodes []cid.Cid, keep func(c
 		return err
 	}
 	isCached := func(c cid.Cid) bool {
-		if _, labelled := l.label(c); labelled {
-			return false
-		}
-		return !keep(c) && !l.isPublic(c) && l.stored(ctx, c)
+		return l.label(c).isNone() && !keep(c) && !l.isPublic(c) && l.stored(ctx, c)
 	}
 
 	for _, node := range nodes {
@@ -134,7 +128,7 @@ func (l *Labels) WithholdBelow(ctx context.Context, nodes []cid.Cid, keep func(c
 		if err != nil {
 			return err
 		}
-		l.replace(cached, Withheld(), func(old Scope) bool { return old == noLabel() })
+		l.replace(cached, Label{Origin: Withheld}, Label.isNone)
 		l.report(ctx, cached)
 	}
 	return l.Save(ctx)

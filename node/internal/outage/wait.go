@@ -1,4 +1,4 @@
-package holders
+package outage
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
 const (
@@ -47,15 +49,14 @@ const (
 	searchShare    = 30
 )
 
-// A wait keeps the fetch of one session alive while its sources are away. A block that the exchange has given up on
+// A Wait keeps the fetch of one session alive while its sources are away. A block that the exchange has given up on
 // is requested again when a source is back; reconnect.go redials the sources. A fetch that has not begun, or
-// whose sources are connected and lack the block, fails as it does without a wait; see firstContactTime for the exception.
-type wait struct {
-	h        *Holders
-	session  *session
-	patience redial.Patience
-	root     func() cid.Cid // the CID that the fetch began with
-	created  time.Time
+// whose sources are connected and lack the block, fails as it does without a Wait; see firstContactTime for the exception.
+type Wait struct {
+	Fetch
+	waits   *Waits
+	o       Options
+	created time.Time
 
 	watching   sync.Once
 	begun      atomic.Bool   // a block has arrived, or the ticket's issuer was ready to send one
@@ -63,7 +64,7 @@ type wait struct {
 	answered   atomic.Bool   // the issuer has begun a handshake, or was connected after usualContactTime
 	relayMute  atomic.Bool   // isRelayMute has held for some attempt
 	waiting    atomic.Bool   // see redial.PeerAway
-	gets       atomic.Int32  // running calls of get
+	gets       atomic.Int32  // running calls of Retry
 	parked     atomic.Int32  // of these, those that the exchange has given up
 	retryToken chan struct{} // a token for the one parked call that keeps asking
 
@@ -74,29 +75,30 @@ type wait struct {
 	banned       []peer.ID     // sources that are not waited for
 }
 
-func (h *Holders) newWait(s *session, p redial.Patience, root func() cid.Cid) *wait {
-	w := &wait{h: h, session: s, patience: p, root: root, created: time.Now(), retryToken: make(chan struct{}, 1), changed: make(chan struct{})}
-	w.begun.Store(p.Resumed)
+// New returns the Wait of a fetch. It runs nothing before the first block is asked for.
+func (ws *Waits) New(f Fetch) *Wait {
+	w := &Wait{Fetch: f, waits: ws, o: ws.o, created: time.Now(), retryToken: make(chan struct{}, 1), changed: make(chan struct{})}
+	w.begun.Store(f.Patience.Resumed)
 	return w
 }
 
-// get is the session's GetOnLoan, repeated for as long as a source may come back.
-func (w *wait) get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (block.Block, error) {
+// Get is the session's GetOnLoan, repeated for as long as a source may come back.
+func (w *Wait) Get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (block.Block, error) {
 	retried := false
-	return w.retry(ctx, c, func() (block.Block, error) {
+	return w.Retry(ctx, c, func() (block.Block, error) {
 		if retried {
-			if b, err := w.h.o.Store.Get(ctx, c); err == nil { // it has come by another fetch or an add
+			if b, err := w.o.Store.Get(ctx, c); err == nil { // it has come by another fetch or an add
 				return b, nil
 			}
 		}
 		retried = true
-		return adapter.Of(w.session).GetOnLoan(ctx, c, loan)
+		return adapter.Of(w.Session).GetOnLoan(ctx, c, loan)
 	})
 }
 
-// retry repeats an attempt to fetch a block for as long as a source may come back.
-func (w *wait) retry(ctx context.Context, c cid.Cid, attempt func() (block.Block, error)) (block.Block, error) {
-	w.watching.Do(func() { w.h.spawn(w.watch) })
+// Retry repeats an attempt to fetch a block for as long as a source may come back.
+func (w *Wait) Retry(ctx context.Context, c cid.Cid, attempt func() (block.Block, error)) (block.Block, error) {
+	w.watching.Do(func() { w.o.Spawn(w.watch) })
 	w.gets.Add(1)
 	defer w.gets.Add(-1)
 
@@ -112,7 +114,7 @@ func (w *wait) retry(ctx context.Context, c cid.Cid, attempt func() (block.Block
 			return b, w.explain(c, err, last)
 		}
 
-		if waited := w.waited(); waited >= w.patience.Limit {
+		if waited := w.waited(); waited >= w.Patience.Limit {
 			return b, fmt.Errorf("waited %s for the sender to come back: %w", waited.Round(time.Second), err)
 		}
 		// A first stall proves nothing: this process may itself have been suspended.
@@ -132,7 +134,7 @@ func (w *wait) retry(ctx context.Context, c cid.Cid, attempt func() (block.Block
 }
 
 // explain adds to a timeout error that the fetch was waiting for its sender.
-func (w *wait) explain(c cid.Cid, err error, last *exchange.NotFoundError) error {
+func (w *Wait) explain(c cid.Cid, err error, last *exchange.NotFoundError) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
@@ -148,8 +150,8 @@ func (w *wait) explain(c cid.Cid, err error, last *exchange.NotFoundError) error
 
 // shouldRetry reports whether a block is worth another attempt, after the attempt that started at began has
 // failed.
-func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, slept bool) bool {
-	sources := w.sources(w.session.Progress())
+func (w *Wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, slept bool) bool {
+	sources := w.sources(w.Session.Progress())
 	wasUnreachable := func(p peer.AddrInfo) bool { return !w.wasReachable(p.ID, began) }
 	switch issuer := w.issuer(); {
 	case !w.begun.Load():
@@ -166,15 +168,15 @@ func (w *wait) shouldRetry(missing *exchange.NotFoundError, began time.Time, sle
 }
 
 // seeksFirstContact reports whether a fetch that has not begun goes on trying: see firstContactTime.
-func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
+func (w *Wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
 	if w.issuerIsSlow(missing) {
 		return true
 	}
-	if time.Since(w.created) >= min(w.contactTime(missing), w.patience.Limit) {
+	if time.Since(w.created) >= min(w.contactTime(missing), w.Patience.Limit) {
 		return false
 	}
 	if w.issuer().ID != "" {
-		return w.session.ticket.Internet
+		return w.Ticket.Internet
 	}
 	if w.waited() > 0 {
 		return true // a retry may have joined the end of a running search, and so have seen no provider
@@ -188,7 +190,7 @@ func (w *wait) seeksFirstContact(missing *exchange.NotFoundError) bool {
 }
 
 // contactTime returns the age of a fetch up to which it begins another attempt at its first contact.
-func (w *wait) contactTime(missing *exchange.NotFoundError) time.Duration {
+func (w *Wait) contactTime(missing *exchange.NotFoundError) time.Duration {
 	if errors.Is(missing.Reason.DialErr, dialerr.ErrNoHole) {
 		w.unpunched.Store(true) // the error of a later attempt may be another provider's
 	}
@@ -200,15 +202,15 @@ func (w *wait) contactTime(missing *exchange.NotFoundError) time.Duration {
 
 // issuerIsSlow reports whether the first contact with a ticket's issuer is still under way, or may have failed for the
 // line's sake. A bad line ends attempts with many errors, so once it has shown itself, only the network's word counts.
-func (w *wait) issuerIsSlow(missing *exchange.NotFoundError) bool {
+func (w *Wait) issuerIsSlow(missing *exchange.NotFoundError) bool {
 	issuer, age := w.issuer().ID, time.Since(w.created)
 	if issuer == "" || age >= slowContactTime {
 		return false
 	}
-	c := w.session.ticket.dag.consulted.Load()
+	running, slow := w.Ticket.Contact()
 	isRetry := w.waited() > 0
-	tried := c.running() || isRetry
-	if tried && (w.h.connected(issuer) || redial.Promising(w.h.net.Host, issuer)) {
+	tried := running || isRetry
+	if tried && (w.connected(issuer) || redial.Promising(w.o.Host, issuer)) {
 		return true
 	}
 
@@ -216,13 +218,13 @@ func (w *wait) issuerIsSlow(missing *exchange.NotFoundError) bool {
 	if dialerr.Slow(err) {
 		w.answered.Store(true)
 	}
-	if isRelayMute(w.session.ticket, err) {
+	if isRelayMute(w.Ticket.Internet, err) {
 		w.relayMute.Store(true)
 	}
 	switch {
 	case dialerr.Gone(err):
 		return false
-	case w.answered.Load(), c != nil && c.slow.Load():
+	case w.answered.Load(), slow:
 		return true
 	case age >= silentContactTime, !w.mayBeCutOff():
 		return false
@@ -232,56 +234,82 @@ func (w *wait) issuerIsSlow(missing *exchange.NotFoundError) bool {
 }
 
 // mayBeCutOff reports whether an outage would explain the issuer's silence as well as its router does.
-func (w *wait) mayBeCutOff() bool {
-	return w.relayMute.Load() || !redial.BehindNAT(w.h.net.Host, w.issuer())
+func (w *Wait) mayBeCutOff() bool {
+	return w.relayMute.Load() || !redial.BehindNAT(w.o.Host, w.issuer())
 }
 
 // isRelayMute reports whether a dial has had no answer from a relay that the issuer has named. Strangers' relays are often gone.
-func isRelayMute(t *heldTicket, dialErr error) bool {
-	return !t.Internet && dialerr.RelayUnanswered(dialErr)
+func isRelayMute(internet bool, dialErr error) bool {
+	return !internet && dialerr.RelayUnanswered(dialErr)
+}
+
+// ContactTimeAfter returns how long a ticket's issuer is worth trying after a failure, which is 0 unless a bad line explains it.
+func ContactTimeAfter(h host.Host, t ticket.Ticket, err error) time.Duration {
+	switch {
+	case dialerr.Of(err) == dialerr.Stalled:
+		return slowContactTime
+	case isRelayMute(t.Internet, err), dialerr.Unanswered(err) && !redial.BehindNAT(h, t.Peer):
+		return silentContactTime
+	}
+	return 0
+}
+
+// Phase returns the phase of a fetch that lacks its sources, or "".
+func (w *Wait) Phase() string {
+	switch {
+	case w.awaitsFirstAnswer():
+		return string(redial.PeerSilent)
+	case w.waiting.Load():
+		return string(redial.PeerAway)
+	}
+	return ""
 }
 
 // awaitsFirstAnswer reports whether the fetch is held up by an issuer that has not connected in the usual time, and
 // that issuerIsSlow goes on trying.
-func (w *wait) awaitsFirstAnswer() bool {
+func (w *Wait) awaitsFirstAnswer() bool {
 	issuer := w.issuer()
 	if issuer.ID == "" || w.begun.Load() || time.Since(w.created) < usualContactTime {
 		return false
 	}
-	return !w.h.connected(issuer.ID) && w.mayBeCutOff()
+	return !w.connected(issuer.ID) && w.mayBeCutOff()
 }
 
 // wasReachable reports whether a peer could be asked throughout an attempt.
-func (w *wait) wasReachable(p peer.ID, began time.Time) bool {
+func (w *Wait) wasReachable(p peer.ID, began time.Time) bool {
 	w.mu.Lock()
 	lastProgress := w.lastProgress
 	w.mu.Unlock()
-	return w.proven(p) && slices.ContainsFunc(w.h.net.Host.Network().ConnsToPeer(p), func(c network.Conn) bool {
+	return w.proven(p) && slices.ContainsFunc(w.o.Host.Network().ConnsToPeer(p), func(c network.Conn) bool {
 		stat := c.Stat()
-		lasted := !stat.Opened.After(began) && time.Since(stat.Opened) >= max(steadyTime, netpath.OfConn(w.h.net.Host, c).Timeout(0))
+		lasted := !stat.Opened.After(began) && time.Since(stat.Opened) >= max(steadyTime, netpath.OfConn(w.o.Host, c).Timeout(0))
 		return !stat.Limited && (stat.Opened.Before(lastProgress) || lasted)
 	})
 }
 
-func (w *wait) proven(p peer.ID) bool {
-	return w.session.ticket == nil || w.h.mayLearnCIDs(p, w.session.ticket)
+func (w *Wait) connected(p peer.ID) bool {
+	return w.o.Host.Network().Connectedness(p) != network.NotConnected
+}
+
+func (w *Wait) proven(p peer.ID) bool {
+	return w.Ticket == nil || w.Ticket.Proven(p)
 }
 
 // issuer returns the peer that has issued the session's ticket, if that is another node.
-func (w *wait) issuer() peer.AddrInfo {
-	if t := w.session.ticket; t != nil && !t.issued {
-		return t.Peer
+func (w *Wait) issuer() peer.AddrInfo {
+	if w.Ticket == nil {
+		return peer.AddrInfo{}
 	}
-	return peer.AddrInfo{}
+	return w.Ticket.Issuer
 }
 
 // sources returns the peers that are waited for, the issuer first, and notes how far the fetch has come.
-func (w *wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
+func (w *Wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
 	issuer := w.issuer()
 	if issuer.ID != "" {
 		list = append(list, issuer)
 	}
-	connected := issuer.ID != "" && redial.Connected(w.h.net.Host, issuer.ID)
+	connected := issuer.ID != "" && redial.Connected(w.o.Host, issuer.ID)
 	if p.Blocks > 0 || p.Arriving > 0 || (connected && w.proven(issuer.ID)) {
 		w.begun.Store(true)
 	}
@@ -306,7 +334,7 @@ func (w *wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
 
 // park blocks until it is time for another attempt, after which release must be called. One parked call at a
 // time also retries on a timer, since any connected peer may have got the block meanwhile.
-func (w *wait) park(ctx context.Context, changed <-chan struct{}) (release func(), err error) {
+func (w *Wait) park(ctx context.Context, changed <-chan struct{}) (release func(), err error) {
 	w.parked.Add(1)
 	defer w.parked.Add(-1)
 	w.startClock()
@@ -317,29 +345,29 @@ func (w *wait) park(ctx context.Context, changed <-chan struct{}) (release func(
 		case <-time.After(w.searchPause()):
 		case <-changed:
 		case <-ctx.Done():
-		case <-w.session.done:
+		case <-w.Done:
 		}
 		return release, nil // the attempt reports the end of either context
 	case <-changed:
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-w.session.done:
+	case <-w.Done:
 	}
 	return func() {}, nil
 }
 
-func (w *wait) searchPause() time.Duration {
+func (w *Wait) searchPause() time.Duration {
 	return min(max(w.waited()/searchShare, searchPauseMin), searchPauseMax)
 }
 
-func (w *wait) nextChange() <-chan struct{} {
+func (w *Wait) nextChange() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.changed
 }
 
 // wake has the parked calls ask again.
-func (w *wait) wake() {
+func (w *Wait) wake() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	close(w.changed)
@@ -347,7 +375,7 @@ func (w *wait) wake() {
 }
 
 // startClock starts the time that counts against patience.Limit, unless it is already running.
-func (w *wait) startClock() {
+func (w *Wait) startClock() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.since.IsZero() {
@@ -355,7 +383,7 @@ func (w *wait) startClock() {
 	}
 }
 
-func (w *wait) noteMoving() {
+func (w *Wait) noteMoving() {
 	w.waiting.Store(false)
 	w.mu.Lock()
 	w.since, w.lastProgress = time.Time{}, time.Now()
@@ -364,53 +392,11 @@ func (w *wait) noteMoving() {
 }
 
 // waited returns how long ago the waiting began.
-func (w *wait) waited() time.Duration {
+func (w *Wait) waited() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.since.IsZero() {
 		return 0
 	}
 	return time.Since(w.since)
-}
-
-// audience records whether peers serve the root of a fetch without a ticket.
-type audience int
-
-const (
-	audienceUnknown audience = iota
-	audiencePublic
-	audiencePrivate
-)
-
-// rootIsPublic reports whether a peer serves the root of the fetch without a ticket. Labels err on the private side,
-// for example after an interrupted backup or restore, and must not make public content unfetchable. Asking names only
-// the CID that the user gave, as the same command would on an empty repo.
-func (r *Reader) rootIsPublic(ctx context.Context) bool {
-	select {
-	case known := <-r.rootAudience:
-		if known == audienceUnknown {
-			known = r.askForRoot(ctx)
-		}
-		r.rootAudience <- known
-		return known == audiencePublic
-	case <-ctx.Done():
-		return false
-	}
-}
-
-func (r *Reader) askForRoot(ctx context.Context) audience {
-	root := r.root()
-	if _, inline := block.Inline(root); inline || !root.Defined() || r.repairs.Load() {
-		return audiencePrivate // no peer can answer, or no user has named it
-	}
-	if r.h.ticketReaching(ctx, root, func(t *heldTicket) bool { return t.Proof && t.ended() == nil }) != nil {
-		return audiencePrivate // a holder would serve it for that ticket
-	}
-	switch _, err := r.open.Get(ctx, root); {
-	case err == nil:
-		return audiencePublic
-	case ctx.Err() != nil:
-		return audienceUnknown
-	}
-	return audiencePrivate
 }

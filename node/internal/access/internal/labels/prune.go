@@ -17,14 +17,14 @@ import (
 // running at any time, so a label is dropped in two steps. Prune condemns it, and any later Claim pardons it. An earlier
 // Claim matters only until its Use ends, and then the label goes.
 
-// Use keeps the labels of a scope from Prune until release is called. An add or a fetch holds it from before its
+// Use keeps a label from Prune until release is called. An add or a fetch holds it from before its
 // first Claim until its blocks are stored.
-func (l *Labels) Use(s Scope) (release func()) {
+func (l *Labels) Use(label Label) (release func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.begun++
 	number := l.begun
-	l.uses[number] = s
+	l.uses[number] = label
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -32,12 +32,12 @@ func (l *Labels) Use(s Scope) (release func()) {
 	}
 }
 
-// inUse reports whether an add or a fetch holds a Use of a scope.
-func (l *Labels) inUse(s Scope) bool {
+// inUse reports whether an add or a fetch holds a Use of a label.
+func (l *Labels) inUse(label Label) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	for _, used := range l.uses {
-		if used == s {
+		if used == label {
 			return true
 		}
 	}
@@ -48,20 +48,20 @@ func (l *Labels) inUse(s Scope) bool {
 type PruneOptions struct {
 	// Gone returns those of some deleted blocks that cannot reappear.
 	Gone func(ctx context.Context, deleted []cid.Cid) []cid.Cid
-	// Resumable reports whether the download of a scope may continue. If the scope has versions, it names the newest.
+	// Resumable reports whether the download of a ticket may continue. If the ticket has versions, it names the newest.
 	Resumable func(Scope) (newest cid.Cid, resumable bool)
 }
 
 // Pruned is the result of Prune.
 type Pruned struct {
-	Emptied []Scope // none of their blocks is stored
+	Emptied []Label // none of their blocks is stored
 	Waiting bool    // a later call can drop further labels, once the running adds and fetches have ended
 }
 
 // Prune drops the labels of blocks that are neither stored nor reached by a share or pin.
 //
-// An attachment, and a scope that is resumable, keeps the labels of missing blocks as long as one of its blocks is
-// stored, since they name the rest of the download. Of a scope with versions, that is the rest of the newest.
+// An attachment, and a ticket that is resumable, keeps the labels of missing blocks as long as one of its blocks is
+// stored, since they name the rest of the download. Of a ticket with versions, that is the rest of the newest.
 func (l *Labels) Prune(ctx context.Context, o PruneOptions) (Pruned, error) {
 	l.pruning.Lock()
 	defer l.pruning.Unlock()
@@ -78,19 +78,19 @@ func (l *Labels) Prune(ctx context.Context, o PruneOptions) (Pruned, error) {
 
 func (l *Labels) prune(ctx context.Context, o PruneOptions) (done Pruned, _ error) {
 	saveErr := l.Save(ctx)
-	all, err := l.byScope(ctx)
+	all, err := l.byLabel(ctx)
 	if err := errors.Join(saveErr, err); err != nil {
 		return done, err
 	}
 
 	// A label is needless if its block is missing, no download may still fetch it, and no share or pin reaches it.
-	needless := make(map[string]Scope)
-	for s, hashes := range all {
+	needless := make(map[string]Label)
+	for label, hashes := range all {
 		missing, err := l.missing(ctx, hashes)
 		if err == nil && len(missing) < len(hashes) {
-			missing, err = l.withoutResumable(ctx, s, missing, o)
+			missing, err = l.withoutResumable(ctx, label, missing, o)
 		} else if err == nil {
-			done.Emptied = append(done.Emptied, s)
+			done.Emptied = append(done.Emptied, label)
 		}
 		if err != nil {
 			return done, err
@@ -101,12 +101,12 @@ func (l *Labels) prune(ctx context.Context, o PruneOptions) (done Pruned, _ erro
 				return done, err
 			}
 			if !reached {
-				needless[hash] = s
+				needless[hash] = label
 			}
 		}
 	}
 
-	// A running Use may still store such a block, so its label waits until the earlier Uses of its scope have ended.
+	// A running Use may still store such a block, so its label waits until the earlier Uses of it have ended.
 	due := l.condemn(needless)
 	done.Waiting = len(due) < len(needless)
 	due, err = l.missing(ctx, due) // a Use that has just ended may have stored some
@@ -133,12 +133,12 @@ func (l *Labels) missing(ctx context.Context, hashes []string) (missing []string
 	return missing, nil
 }
 
-// withoutResumable removes from the missing blocks of a scope those that its download may still fetch.
-func (l *Labels) withoutResumable(ctx context.Context, s Scope, missing []string, o PruneOptions) ([]string, error) {
-	if s.IsAttachment() || len(missing) == 0 {
+// withoutResumable removes from the missing blocks with a label those that its download may still fetch.
+func (l *Labels) withoutResumable(ctx context.Context, label Label, missing []string, o PruneOptions) ([]string, error) {
+	if label.Origin == Attachment || len(missing) == 0 {
 		return nil, nil
 	}
-	newest, resumable := o.Resumable(s)
+	newest, resumable := o.Resumable(label.Scope)
 	if !resumable {
 		return missing, nil
 	}
@@ -154,25 +154,25 @@ func (l *Labels) withoutResumable(ctx context.Context, s Scope, missing []string
 	return slices.DeleteFunc(missing, func(hash string) bool { return needed[hash] }), err
 }
 
-// condemn makes some labels the condemned ones, and returns those for which no earlier Use of their scope still runs.
-func (l *Labels) condemn(labels map[string]Scope) (due []string) {
+// condemn makes some labels the condemned ones, and returns those for which no earlier Use still runs.
+func (l *Labels) condemn(labels map[string]Label) (due []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	oldest := make(map[Scope]uint64)
-	for number, s := range l.uses {
-		if oldest[s] == 0 || number < oldest[s] {
-			oldest[s] = number
+	oldest := make(map[Label]uint64)
+	for number, label := range l.uses {
+		if oldest[label] == 0 || number < oldest[label] {
+			oldest[label] = number
 		}
 	}
 
 	condemned := make(map[string]uint64, len(labels))
-	for hash, s := range labels {
+	for hash, label := range labels {
 		since, was := l.condemned[hash]
 		if !was {
 			since = l.begun
 		}
 		condemned[hash] = since
-		if use := oldest[s.effective()]; use == 0 || use > since {
+		if use := oldest[label.Heir()]; use == 0 || use > since {
 			due = append(due, hash)
 		}
 	}
@@ -197,8 +197,8 @@ func (l *Labels) pardon(cids []cid.Cid) {
 }
 
 // drop removes the due labels of blocks that are gone for good from the index, unless they were pardoned or have got
-// another scope meanwhile. It reports whether there were any.
-func (l *Labels) drop(ctx context.Context, due []string, scopes map[string]Scope, o PruneOptions) bool {
+// another label meanwhile. It reports whether there were any.
+func (l *Labels) drop(ctx context.Context, due []string, labels map[string]Label, o PruneOptions) bool {
 	if len(due) == 0 {
 		return false
 	}
@@ -214,7 +214,7 @@ func (l *Labels) drop(ctx context.Context, due []string, scopes map[string]Scope
 	for _, c := range gone {
 		hash := string(c.Hash())
 		_, isCondemned := l.condemned[hash]
-		if s, err := l.find(hash); isCondemned && err == nil && s == scopes[hash] {
+		if label, err := l.find(hash); isCondemned && err == nil && label == labels[hash] {
 			dropped = append(dropped, hash)
 		}
 	}
@@ -224,6 +224,6 @@ func (l *Labels) drop(ctx context.Context, due []string, scopes map[string]Scope
 	if len(l.condemned) == 0 {
 		l.condemned = nil // an emptied map keeps its peak size
 	}
-	l.indexAll(noLabel(), dropped)
+	l.indexAll(none(), dropped)
 	return len(dropped) > 0
 }

@@ -1,4 +1,4 @@
-package holders
+package outage
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange"
@@ -21,16 +20,18 @@ const (
 	watchInterval = 500 * time.Millisecond
 	// addrTime is how long the addresses of a lost source are kept after each dial.
 	addrTime = 10 * time.Minute
-	// searchTime is how long one search for a lost source may take.
-	searchTime = 10 * time.Second
+	// peersMax is how many providers one search dials, and how many banned sources a fetch remembers.
+	peersMax = 16
+	// SearchTime is how long one search for a lost source may take.
+	SearchTime = 10 * time.Second
 )
 
 // watch reconnects to the session's sources whenever blocks are wanted and none arrives, until the session ends.
-func (w *wait) watch(ctx context.Context) {
+func (w *Wait) watch(ctx context.Context) {
 	var last exchange.Progress
 	moved := time.Now()
-	for sleep(ctx, w.session.done, watchInterval) {
-		p := w.session.Progress()
+	for w.sleep(ctx) {
+		p := w.Session.Progress()
 		sources := w.sources(p)
 		if w.progressing(p, last) {
 			last, moved = p, time.Now()
@@ -41,15 +42,26 @@ func (w *wait) watch(ctx context.Context) {
 	}
 }
 
+// sleep waits for watchInterval, and returns false if ctx or the session ends first.
+func (w *Wait) sleep(ctx context.Context) bool {
+	select {
+	case <-time.After(watchInterval):
+		return true
+	case <-w.Done:
+	case <-ctx.Done():
+	}
+	return false
+}
+
 // progressing reports whether a block or more of one has arrived, or the reader wants none. Bytes that were dropped and
 // come again do not count.
-func (w *wait) progressing(now, last exchange.Progress) bool {
+func (w *Wait) progressing(now, last exchange.Progress) bool {
 	return now.Blocks != last.Blocks || now.Arriving > last.Arriving || w.gets.Load() == 0
 }
 
 // reconnect keeps the sources connected and searches for others, until the fetch moves again or ends.
-func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, last exchange.Progress) {
-	defer w.h.listStalled(w)()
+func (w *Wait) reconnect(ctx context.Context, sources []peer.AddrInfo, last exchange.Progress) {
+	defer w.waits.listStalled(w)()
 	ctx, cancel := context.WithCancel(ctx)
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -64,24 +76,24 @@ func (w *wait) reconnect(ctx context.Context, sources []peer.AddrInfo, last exch
 			}
 		}
 	})
-	for p := w.session.Progress(); !w.progressing(p, last); p = w.session.Progress() {
+	for p := w.Session.Progress(); !w.progressing(p, last); p = w.Session.Progress() {
 		away := w.lacksSource(sources, p)
 		w.waiting.Store(away)
 		if away {
 			w.startClock()
 		}
-		if w.waited() >= w.patience.Limit {
+		if w.waited() >= w.Patience.Limit {
 			w.wake()
 		}
-		if !sleep(ctx, w.session.done, watchInterval) {
+		if !w.sleep(ctx) {
 			return
 		}
 	}
 }
 
 // lacksSource reports whether the fetch lacks a source, as opposed to a block being slow.
-func (w *wait) lacksSource(sources []peer.AddrInfo, progress exchange.Progress) bool {
-	lost := func(p peer.AddrInfo) bool { return !redial.Connected(w.h.net.Host, p.ID) }
+func (w *Wait) lacksSource(sources []peer.AddrInfo, progress exchange.Progress) bool {
+	lost := func(p peer.AddrInfo) bool { return !redial.Connected(w.o.Host, p.ID) }
 	switch issuer := w.issuer(); {
 	case issuer.ID != "" && !lost(issuer), len(sources) > 0 && !slices.ContainsFunc(sources, lost):
 		return false
@@ -92,8 +104,8 @@ func (w *wait) lacksSource(sources []peer.AddrInfo, progress exchange.Progress) 
 }
 
 // keepConnected probes a source, redials it and proves the session's ticket again, until ctx ends.
-func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
-	host := w.h.net.Host
+func (w *Wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
+	host := w.o.Host
 	var path netpath.Estimate // when it was last connected
 	for ready := true; ctx.Err() == nil; backoff.Sleep(ctx, redial.Pause) {
 		if redial.Connected(host, p.ID) {
@@ -110,11 +122,11 @@ func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 				w.ban(p.ID)
 				return
 			} else if err != nil {
-				w.h.o.Logger.Debug("cannot redial a source", "peer", p.ID, "err", err)
+				w.o.Logger.Debug("cannot redial a source", "peer", p.ID, "err", err)
 				continue
 			}
 		}
-		if t := w.session.ticket; t != nil && (!ready || !w.proven(p.ID)) && w.h.prove(ctx, p.ID, t) != nil {
+		if t := w.Ticket; t != nil && (!ready || !w.proven(p.ID)) && t.Prove(ctx, p.ID) != nil {
 			continue
 		}
 		if !ready {
@@ -126,18 +138,18 @@ func (w *wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 
 // dial makes one attempt to connect to a source. A first contact that has been answered and has failed shows a congested
 // line, on which a new handshake is no faster than an old one.
-func (w *wait) dial(ctx context.Context, p peer.AddrInfo, path netpath.Estimate) error {
+func (w *Wait) dial(ctx context.Context, p peer.AddrInfo, path netpath.Estimate) error {
 	if w.answered.Load() && !w.begun.Load() {
-		defer redial.Await(w.h.net.Host, p)()
+		defer redial.Await(w.o.Host, p)()
 	}
-	return redial.DialOver(ctx, w.h.net.Host, p, path)
+	return redial.DialOver(ctx, w.o.Host, p, path)
 }
 
-func (w *wait) paused() bool { return w.h.net.Paused != nil && w.h.net.Paused() }
+func (w *Wait) paused() bool { return w.o.Paused != nil && w.o.Paused() }
 
-func (w *wait) ban(p peer.ID) {
+func (w *Wait) ban(p peer.ID) {
 	w.mu.Lock()
-	if !slices.Contains(w.banned, p) && len(w.banned) < holdersMax {
+	if !slices.Contains(w.banned, p) && len(w.banned) < peersMax {
 		w.banned = append(w.banned, p)
 	}
 	w.mu.Unlock()
@@ -145,25 +157,25 @@ func (w *wait) ban(p peer.ID) {
 }
 
 // search dials the providers of the session's content: a source may be back at another address, or a new one have come.
-func (w *wait) search(ctx context.Context) {
-	key := w.root()
-	if t := w.session.ticket; t != nil {
-		key = t.key
+func (w *Wait) search(ctx context.Context) {
+	key := w.Root()
+	if t := w.Ticket; t != nil {
+		key = t.Key
 	}
 	if !key.Defined() {
 		return
 	}
 	var dials sync.WaitGroup
 	defer dials.Wait()
-	search, cancel := context.WithTimeout(ctx, netpath.Stretch(w.h.net.Host, searchTime))
+	search, cancel := context.WithTimeout(ctx, netpath.Stretch(w.o.Host, SearchTime))
 	defer cancel()
 	if w.issuer().ID != "" {
-		dials.Go(func() { w.h.findIssuer(ctx, w.session.ticket) })
+		dials.Go(func() { w.Ticket.FindIssuer(ctx) })
 	}
-	host, found := w.h.net.Host, 0
-	for p, err := range w.h.Providers(search, key) {
+	host, found := w.o.Host, 0
+	for p, err := range w.o.Providers(search, key) {
 		found++
-		if err != nil || found > holdersMax {
+		if err != nil || found > peersMax {
 			return
 		}
 		if p.ID != host.ID() && !redial.Connected(host, p.ID) {
@@ -173,37 +185,5 @@ func (w *wait) search(ctx context.Context) {
 				}
 			})
 		}
-	}
-}
-
-// Transfers lists the exchange's transfers on an online node. One that has lost its sources has the phase
-// "waiting", as in Reader.Progress.
-func (h *Holders) Transfers() []exchange.Transfer {
-	waiting := make(map[cid.Cid]bool)
-	h.mu.RLock()
-	for w := range h.stalled {
-		if root := w.session.dag.Load(); root != nil && w.waiting.Load() {
-			waiting[*root] = true
-		}
-	}
-	h.mu.RUnlock()
-	list := h.net.Exchange.Transfers()
-	for i := range list {
-		if waiting[list[i].Root] {
-			list[i].Phase = string(redial.PeerAway)
-		}
-	}
-	return list
-}
-
-// listStalled makes a stalled fetch visible to Transfers until unlist is called.
-func (h *Holders) listStalled(w *wait) (unlist func()) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.stalled[w] = struct{}{}
-	return func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		delete(h.stalled, w)
 	}
 }

@@ -23,33 +23,15 @@ func KeepLabels(ctx context.Context, newer ds.Write, older ds.Read) error {
 	return nil
 }
 
-// doubted is the label of a block that may be a lost share's or a stranger's. It acts as the zero Scope, except that
-// the block's links prove no common origin. An earlier release takes it for a forgotten ticket's.
-func doubted() Scope { return Scope{3} }
-
-// effective returns the Scope as which a label acts.
-func (s Scope) effective() Scope {
-	if s == doubted() {
-		return Scope{}
-	}
-	return s
-}
-
-// IsDoubted reports whether a rollback or a restore has lost the origin of a block.
-func (l *Labels) IsDoubted(c cid.Cid) bool {
-	s, _ := l.label(c)
-	return s == doubted()
-}
-
 // Doubt labels stored blocks that no public root reaches, and whose labels may have been lost. The labels reach the
 // disk with Save.
 func (l *Labels) Doubt(cids ...cid.Cid) {
-	l.replace(cids, doubted(), func(old Scope) bool { return old == noLabel() })
+	l.replace(cids, Label{Origin: Doubted}, Label.isNone)
 }
 
 // DoubtRestored is Doubt for blocks that Hide has labelled, and that no restored root reaches.
 func (l *Labels) DoubtRestored(cids ...cid.Cid) {
-	l.replace(cids, doubted(), Scope.isOwn)
+	l.replace(cids, Label{Origin: Doubted}, Label.isOwn)
 }
 
 // Saved is the labels of another repo.
@@ -61,46 +43,30 @@ func ReadSaved(ctx context.Context, state ds.Batching) (Saved, error) {
 	return Saved{l}, err
 }
 
-func (s Saved) label(c cid.Cid) (_ Scope, labelled bool) {
+// Label returns the label that a block had in the other repo.
+func (s Saved) Label(c cid.Cid) Label {
 	if s.labels == nil {
-		return Scope{}, false
+		return none()
 	}
 	return s.labels.label(c)
-}
-
-// Has reports whether a block had a label in the other repo.
-func (s Saved) Has(c cid.Cid) bool {
-	_, labelled := s.label(c)
-	return labelled
-}
-
-// Secret reports whether the other repo kept the CID of a block from strangers.
-func (s Saved) Secret(c cid.Cid) bool {
-	scope, labelled := s.label(c)
-	return labelled && scope != Withheld()
 }
 
 // Adopt gives restored blocks, which Hide has labelled as added here, the ticket by which the other repo got them.
 // The holders of that ticket had them before, so they learn nothing. The labels reach the disk with Save.
 func (l *Labels) Adopt(from Saved, restored []cid.Cid) {
 	for _, c := range restored {
-		if there, _ := from.label(c); !there.isOwn() && there != Withheld() {
-			l.replace([]cid.Cid{c}, there, Scope.isOwn)
+		if there := from.Label(c); there.Origin == Ticket || there.Origin == Attachment || there.Origin == Archived {
+			l.replace([]cid.Cid{c}, there, Label.isOwn)
 		}
 	}
 }
 
-func (s Scope) isOwn() bool {
-	return s.effective() == Scope{}
-}
-
 // Withhold changes the label of blocks that Hide has labelled to Withheld. The labels reach the disk with Save.
 func (l *Labels) Withhold(cids ...cid.Cid) {
-	l.replace(cids, Withheld(), Scope.isOwn)
+	l.replace(cids, Label{Origin: Withheld}, Label.isOwn)
 }
 
-// SetApart changes the label of blocks that Hide has labelled, and that a restore has found in a CAR file of no repo. A
-// stranger may have written it, so they must not count as added here. The labels reach the disk with Save.
+// SetApart changes the label of blocks that Hide has labelled to Archived. The labels reach the disk with Save.
 func (l *Labels) SetApart(cids ...cid.Cid) {
-	l.replace(cids, Scope{2}, Scope.isOwn) // like that of a forgotten ticket
+	l.replace(cids, Label{Origin: Archived}, Label.isOwn)
 }

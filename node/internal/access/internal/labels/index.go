@@ -7,7 +7,7 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// The index maps each multihash to its Scope as the pages have it, and summaryKey to a summary.
+// The index maps each multihash to its encoded Label as the pages have it, and summaryKey to a summary.
 const summaryKey = ""
 
 type summary struct {
@@ -23,15 +23,16 @@ func (l *Labels) openIndex(ctx context.Context) error {
 	}
 	return l.index.Rebuild(func() error {
 		l.summary.Labels = 0
-		l.indexAll(noLabel(), nil)
+		l.indexAll(none(), nil)
 		return l.load(ctx)
 	})
 }
 
 // indexAll enters the labels of a page. It is called with mu held.
-func (l *Labels) indexAll(s Scope, hashes []string) {
+func (l *Labels) indexAll(label Label, hashes []string) {
+	s := label.encode()
 	value := string(s[:])
-	if s == noLabel() {
+	if label.isNone() {
 		value = ""
 	}
 	for _, hash := range hashes {
@@ -45,82 +46,80 @@ func (l *Labels) indexAll(s Scope, hashes []string) {
 	l.index.Set(summaryKey, string(encoded))
 }
 
-// find returns the label of a block, or noLabel. It is called with mu held.
-func (l *Labels) find(hash string) (Scope, error) {
-	if s, ok := l.unsaved[hash]; ok {
-		return s, nil
+// find returns the label of a block. It is called with mu held.
+func (l *Labels) find(hash string) (Label, error) {
+	if label, ok := l.unsaved[hash]; ok {
+		return label, nil
 	}
 	value, err := l.index.Get(hash)
 	if value == "" {
-		return noLabel(), err
+		return none(), err
 	}
-	return Scope([]byte(value)), nil
+	return Scope([]byte(value)).Label(), nil
 }
 
 // findAnew is like find, but rebuilds a lost index, and so needs mu held for writing. While the index
 // cannot be rebuilt, every block is private.
-func (l *Labels) findAnew(hash string) Scope {
-	s, err := l.find(hash)
+func (l *Labels) findAnew(hash string) Label {
+	label, err := l.find(hash)
 	if err != nil && l.openIndex(context.Background()) == nil {
-		s, err = l.find(hash)
+		label, err = l.find(hash)
 	}
 	if err != nil {
-		return Scope{}
+		return Label{Origin: Added}
 	}
-	return s
+	return label
 }
 
-func (l *Labels) label(c cid.Cid) (_ Scope, labelled bool) {
+func (l *Labels) label(c cid.Cid) Label {
 	if !c.Defined() {
-		return Scope{}, false
+		return none()
 	}
 	hash := string(c.Hash())
 	l.mu.RLock()
-	s, err := l.find(hash)
+	label, err := l.find(hash)
 	l.mu.RUnlock()
-	if err != nil {
-		l.mu.Lock()
-		s = l.findAnew(hash)
-		l.mu.Unlock()
+	if err == nil {
+		return label
 	}
-	if s == noLabel() {
-		return Scope{}, false
-	}
-	return s, true
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.findAnew(hash)
 }
 
 // set labels blocks in memory.
-func (l *Labels) set(s Scope, cids ...cid.Cid) {
+func (l *Labels) set(label Label, cids ...cid.Cid) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range cids {
-		l.unsaved[string(c.Hash())] = s
+		l.unsaved[string(c.Hash())] = label
 	}
 }
 
-// replace is like set, but only for the blocks whose present label, or noLabel, satisfies chosen.
-func (l *Labels) replace(cids []cid.Cid, s Scope, chosen func(old Scope) bool) {
+// replace is like set, but only for the blocks whose present label satisfies chosen.
+func (l *Labels) replace(cids []cid.Cid, label Label, chosen func(old Label) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range cids {
 		if hash := string(c.Hash()); chosen(l.findAnew(hash)) {
-			l.unsaved[hash] = s
+			l.unsaved[hash] = label
 		}
 	}
 }
 
-// byScope lists the saved labels.
-func (l *Labels) byScope(ctx context.Context) (map[Scope][]string, error) {
+// byLabel lists the saved labels.
+func (l *Labels) byLabel(ctx context.Context) (map[Label][]string, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.openIndex(ctx); err != nil {
 		return nil, err
 	}
-	all := make(map[Scope][]string)
+	all := make(map[Label][]string)
 	return all, l.index.Scan("", func(hash, value string) bool {
 		if hash != summaryKey {
-			s := Scope([]byte(value))
-			all[s] = append(all[s], hash)
+			label := Scope([]byte(value)).Label()
+			all[label] = append(all[label], hash)
 		}
 		return true
 	})

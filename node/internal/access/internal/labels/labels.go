@@ -3,13 +3,13 @@
 //
 // Reachability cannot decide privacy: no root reaches the blocks of an unfinished add, a withdrawn share or a partly
 // evicted download, and an index rebuild restores deleted blocks. Each private block therefore gets a label before
-// it is stored, so a partial or orphaned DAG stays private too. The label is a [Scope], which names the ticket or
-// attachment that the block came by. Only a public root, one with the audience retain.Everyone, overrides it.
+// it is stored, so a partial or orphaned DAG stays private too. A [Label] names the block's origin, such as the ticket
+// that it came by. Only a public root, one with the audience retain.Everyone, overrides it.
 // If the same bytes also arrive from a public source, strangers may read them while they would be cached (copies.go).
 //
-// Read labels.go first: [Labels.Hide] labels the blocks of an add, and [Labels.Claim] those of a fetch. public.go
+// Read label.go and labels.go first: [Labels.Hide] labels the blocks of an add, and [Labels.Claim] those of a fetch. public.go
 // asks package refcount whether a public root reaches a block. pages.go saves labels in the state, index.go looks
-// them up, and prune.go drops those of deleted blocks. Package holders decides which peers get a private block.
+// them up, and prune.go drops those of deleted blocks. Package access decides who sees a block.
 //
 // Invariant: a label is on disk before its block, and stays until the block cannot reappear.
 package labels
@@ -32,17 +32,6 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
 	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
-
-// ErrPrivate means that a call would reveal the CID of a private block to peers without a ticket.
-var ErrPrivate = errors.New("the content is private and requires a ticket")
-
-// A Scope identifies the ticket by which a block came, or its attachment. The zero Scope is for blocks that were added here.
-type Scope [16]byte
-
-// Withheld is the Scope of blocks that were public in another repo, and that a restore found without a root. They are
-// served to no peer, since their share may have been withdrawn. Their CIDs are no secret, so their links are fetched in public.
-// WithholdBelow gives it to cached blocks that only a private DAG keeps.
-func Withheld() Scope { return Scope{1} }
 
 // Options says how to open Labels. Fields without a default are required.
 type Options struct {
@@ -74,18 +63,18 @@ type Labels struct {
 	mu      sync.RWMutex   // guards the following fields; held while the index is read
 	index   *derived.Table // of the pages: see index.go
 	summary summary
-	unsaved map[string]Scope // changes that no page has yet
+	unsaved map[string]Label // changes that no page has yet
 	copies  map[string]bool  // by multihash: see copies.go
 
 	begun     uint64            // calls of Use so far
-	uses      map[uint64]Scope  // the running ones, by their numbers
+	uses      map[uint64]Label  // the running ones, by their numbers
 	condemned map[string]uint64 // by multihash, begun at that time; see prune.go
 }
 
 // Open reads no page unless their index is lost. Until the first Settle, labelled blocks count as private even if they
 // are pinned.
 func Open(ctx context.Context, o Options) (*Labels, error) {
-	l := &Labels{o: o, index: cmp.Or(o.Indexes, new(derived.DB)).Table("labels").Cached(), unsaved: make(map[string]Scope), uses: make(map[uint64]Scope)}
+	l := &Labels{o: o, index: cmp.Or(o.Indexes, new(derived.DB)).Table("labels").Cached(), unsaved: make(map[string]Label), uses: make(map[uint64]Label)}
 	l.skipped.Store(1)
 	if err := l.openIndex(ctx); err != nil {
 		return nil, err
@@ -103,26 +92,33 @@ func (l *Labels) Empty() bool {
 	return l.summary.Labels == 0 && len(l.unsaved) == 0 && l.index.Ready()
 }
 
-// Scope returns the label of a block, which need not be stored, and whether the block is private. It walks no root.
-func (l *Labels) Scope(c cid.Cid) (s Scope, private bool) {
-	s, labelled := l.label(c)
-	return s.effective(), labelled && !l.isPublic(c)
+// Status is what the repo knows about the audience of a block.
+type Status struct {
+	Label
+	Public bool // a public root overrides the label
+	Copy   bool // the same bytes have also come from a public source
 }
 
-// Exposed reports whether a block has a label that a public root overrides.
-func (l *Labels) Exposed(c cid.Cid) bool {
-	_, labelled := l.label(c)
-	return labelled && l.isPublic(c)
+// isPrivate reports whether a block has a label that is in force.
+func (s Status) isPrivate() bool { return !s.isNone() && !s.Public }
+
+// Status returns the status of a block, which need not be stored. It reads only indexes. Until Settle, no root is public.
+func (l *Labels) Status(c cid.Cid) Status {
+	label := l.label(c)
+	if label.isNone() {
+		return Status{Label: label}
+	}
+	return Status{Label: label, Public: l.isPublic(c), Copy: l.hasPublicCopy(c)}
 }
 
-// Private reports whether a block is private. Unlike Scope it waits for Settle, if the answer depends on that.
-func (l *Labels) Private(ctx context.Context, c cid.Cid) bool {
+// SettledStatus is like Status, but waits for Settle if the answer depends on that.
+func (l *Labels) SettledStatus(ctx context.Context, c cid.Cid) Status {
 	const settlesMax = 2 // the check after the first Settle may find the counts damaged
 	for settles := 0; ; settles++ {
 		wasSettled := l.isSettled()
-		_, private := l.Scope(c)
-		if !private || settles == settlesMax || (wasSettled && l.isSettled()) {
-			return private
+		status := l.Status(c)
+		if !status.isPrivate() || settles == settlesMax || (wasSettled && l.isSettled()) {
+			return status
 		}
 		l.Settle(ctx)
 	}
@@ -139,49 +135,60 @@ func (l *Labels) stored(ctx context.Context, c cid.Cid) bool {
 // lack of one, so a ticket gains nothing by linking to it. A ticket never takes over a block that was added here, and an
 // attachment never takes over a ticket's block. The labels reach the disk with Save, or when a guarded store gets one of the
 // blocks.
-func (l *Labels) Claim(ctx context.Context, s Scope, cids ...cid.Cid) {
+func (l *Labels) Claim(ctx context.Context, label Label, cids ...cid.Cid) {
 	l.pardon(cids)
 	for _, c := range cids {
-		old, labelled := l.label(c)
-		takesFromTicket := s.IsAttachment() && !old.IsAttachment() && old != Withheld()
-		keepsLabel := labelled && (old == s || old.isOwn() || takesFromTicket)
+		old := l.label(c)
+		takesFromTicket := label.Origin == Attachment && old.Origin != Attachment && old.Origin != Withheld
+		keepsLabel := !old.isNone() && (old == label || old.isOwn() || takesFromTicket)
 		if keepsLabel || l.stored(ctx, c) {
 			continue
 		}
-		l.set(s, c)
+		l.set(label, c)
 	}
 }
 
 // Inherit gives the label of a private node to those of its links that have none and are not stored.
 func (l *Labels) Inherit(ctx context.Context, node cid.Cid, links []cid.Cid) {
-	s, private := l.Scope(node)
-	if !private || s == Withheld() {
+	status := l.Status(node)
+	if !status.isPrivate() || status.Origin == Withheld {
 		return
 	}
 	l.pardon(links)
 	for _, c := range links {
-		if _, labelled := l.label(c); !labelled {
-			l.Claim(ctx, s, c)
+		if l.label(c).isNone() {
+			l.Claim(ctx, status.Heir(), c)
 		}
 	}
 }
 
 // Hide labels blocks that are about to be added here, unless they are stored. The labels are on disk when it returns.
 func (l *Labels) Hide(ctx context.Context, cids []cid.Cid) error {
-	l.Claim(ctx, Scope{}, cids...)
+	l.Claim(ctx, Label{Origin: Added}, cids...)
+	return l.Save(ctx)
+}
+
+// Assign gives the blocks of a new attachment, which Hide has labelled before the root was known, the attachment's
+// label. The labels are on disk when it returns.
+func (l *Labels) Assign(ctx context.Context, root cid.Cid) error {
+	blocks, err := l.below(ctx, root, func(cid.Cid) bool { return true })
+	if err != nil {
+		return fmt.Errorf("label attachment: %w", err)
+	}
+	l.set(AttachmentScope(root).Label(), blocks...)
 	return l.Save(ctx)
 }
 
 // Reveal removes the labels of blocks that have turned out to be public. The change reaches the disk as Claim's does.
 func (l *Labels) Reveal(cids ...cid.Cid) {
-	l.replace(cids, noLabel(), func(old Scope) bool { return old != noLabel() })
+	l.replace(cids, none(), func(old Label) bool { return !old.isNone() })
 }
 
 // Publish removes the labels that deleted blocks have left, before the same blocks are added for everyone.
 // A stored block stays private, and so does a lost block that a share still reaches.
 func (l *Labels) Publish(ctx context.Context, cids []cid.Cid) error {
 	for _, c := range cids {
-		if _, private := l.Scope(c); !private {
+		if !l.Status(c).isPrivate() {
 			continue
 		}
 		if _, err := l.o.Store.Size(ctx, c); !errors.Is(err, block.ErrNotFound) {
@@ -213,7 +220,7 @@ func (g guarded) Put(ctx context.Context, blocks ...block.Block) error {
 	var cids []cid.Cid
 	for _, b := range blocks {
 		cids = append(cids, b.Cid())
-		if _, private := g.labels.Scope(b.Cid()); !private {
+		if !g.labels.Status(b.Cid()).isPrivate() {
 			continue
 		}
 		links, _ := codec.Links(b) // a block that cannot be parsed leads nowhere

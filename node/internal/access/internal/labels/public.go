@@ -90,8 +90,8 @@ func (l *Labels) Protect(ctx context.Context, root cid.Cid) error {
 }
 
 func (l *Labels) unprotected(c cid.Cid) bool {
-	s, labelled := l.label(c)
-	return !labelled || s == Withheld() || s == doubted()
+	origin := l.label(c).Origin
+	return origin == Unlabelled || origin == Withheld || origin == Doubted
 }
 
 // ProtectBlocks is Protect for single blocks. It overwrites the slice cids.
@@ -100,7 +100,7 @@ func (l *Labels) ProtectBlocks(ctx context.Context, cids []cid.Cid) error {
 	if err := l.sync(ctx); err != nil {
 		return fmt.Errorf("label private blocks: %w", err)
 	}
-	l.set(Scope{}, fresh...)
+	l.set(Label{Origin: Added}, fresh...)
 	if err := l.Save(ctx); err != nil {
 		return err
 	}
@@ -129,10 +129,7 @@ func (l *Labels) RootChanged(ctx context.Context, root cid.Cid, was refcount.Cla
 		return
 	}
 	// After an error the provider records are corrected by the next collection.
-	labelled, _ := l.below(ctx, root, func(c cid.Cid) bool {
-		_, labelled := l.label(c)
-		return labelled
-	})
+	labelled, _ := l.below(ctx, root, func(c cid.Cid) bool { return !l.label(c).isNone() })
 	l.report(ctx, labelled)
 }
 

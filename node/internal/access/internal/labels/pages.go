@@ -1,7 +1,6 @@
 package labels
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,15 +15,12 @@ import (
 )
 
 // Labels are kept in pages, so that a thousand blocks cost one write. The key of a page is pagePrefix and its number
-// in 16 hex digits; the value is a Scope followed by multihashes. A later page overrides an earlier one.
+// in 16 hex digits; the value is an encoded Label followed by multihashes. A later page overrides an earlier one.
 const (
 	pagePrefix = "/private"
 	// pageLabelsMax keeps a page at 140 kB, well within a transaction.
 	pageLabelsMax = 4096
 )
-
-// noLabel is the scope of a page that removes labels.
-func noLabel() Scope { return Scope(bytes.Repeat([]byte{0xff}, len(Scope{}))) }
 
 func (l *Labels) load(ctx context.Context) error {
 	q := query.Query{Prefix: pagePrefix, Orders: []query.Order{query.OrderByKey{}}}
@@ -57,7 +53,7 @@ func (l *Labels) apply(page []byte) error {
 		}
 		rest, hashes = rest[size:], append(hashes, string(hash))
 	}
-	l.indexAll(s, hashes)
+	l.indexAll(s.Label(), hashes)
 	return nil
 }
 
@@ -79,10 +75,10 @@ func (l *Labels) saveFor(ctx context.Context, cids []cid.Cid) error {
 func (l *Labels) Save(ctx context.Context) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
-	changes := make(map[Scope][]string)
+	changes := make(map[Label][]string)
 	l.mu.RLock()
-	for hash, s := range l.unsaved {
-		changes[s] = append(changes[s], hash)
+	for hash, label := range l.unsaved {
+		changes[label] = append(changes[label], hash)
 	}
 	l.mu.RUnlock()
 	if err := l.write(ctx, changes); err != nil {
@@ -90,25 +86,26 @@ func (l *Labels) Save(ctx context.Context) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for s, hashes := range changes {
+	for label, hashes := range changes {
 		for _, hash := range hashes {
-			if l.unsaved[hash] == s {
+			if l.unsaved[hash] == label {
 				delete(l.unsaved, hash)
 			}
 		}
 	}
 	if len(l.unsaved) == 0 {
-		l.unsaved = make(map[string]Scope) // a cleared map would keep its peak size, and stay as slow to list
+		l.unsaved = make(map[string]Label) // a cleared map would keep its peak size, and stay as slow to list
 	}
 	return nil
 }
 
 // write appends pages. It is called with saving held.
-func (l *Labels) write(ctx context.Context, labels map[Scope][]string) error {
-	for s, hashes := range labels {
+func (l *Labels) write(ctx context.Context, labels map[Label][]string) error {
+	for label, hashes := range labels {
+		encoded := label.encode()
 		slices.Sort(hashes) // so that the index is read and written in its own order
 		for chunk := range slices.Chunk(hashes, pageLabelsMax) {
-			page := slices.Clone(s[:])
+			page := slices.Clone(encoded[:])
 			for _, hash := range chunk {
 				page = append(page, hash...)
 			}
@@ -116,7 +113,7 @@ func (l *Labels) write(ctx context.Context, labels map[Scope][]string) error {
 				return fmt.Errorf("label private blocks: %w", err)
 			}
 			l.mu.Lock()
-			l.indexAll(s, chunk)
+			l.indexAll(label, chunk)
 			l.mu.Unlock()
 		}
 	}
@@ -146,7 +143,7 @@ func (l *Labels) rewrite(ctx context.Context) error {
 		old = append(old, ds.RawKey(page.Key))
 	}
 
-	all, err := l.byScope(ctx)
+	all, err := l.byLabel(ctx)
 	if err == nil {
 		err = l.write(ctx, all)
 	}

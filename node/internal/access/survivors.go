@@ -1,4 +1,4 @@
-package node
+package access
 
 import (
 	"context"
@@ -9,13 +9,13 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
-// hideSurvivors hides the cached blocks that have outlived a collection only because private content has the same
+// HideSurvivors hides the cached blocks that have outlived a collection only because private content has the same
 // bytes. A stranger could otherwise tell them from the rest of the cache.
-func (n *Node) hideSurvivors(ctx context.Context) error {
-	if n.access.Empty() {
-		return n.access.DropPublicCopies(ctx, func(cid.Cid) bool { return false })
+func (b *Blocks) HideSurvivors(ctx context.Context) error {
+	if b.Empty() {
+		return b.DropPublicCopies(ctx, func(cid.Cid) bool { return false })
 	}
-	roots, err := n.collector.Roots(ctx)
+	roots, err := b.o.Collector.Roots(ctx)
 	if err != nil {
 		return err
 	}
@@ -23,9 +23,9 @@ func (n *Node) hideSurvivors(ctx context.Context) error {
 	// Downloads and MFS keep cached blocks. A stranger can follow their links up to the first hidden node.
 	visible := new(dag.Set)
 	var hidden []cid.Cid
-	walker := dag.Walker{Blocks: n.files.Known(), IsLeaf: n.files.IsLeaf, Seen: visible}
+	walker := dag.Walker{Blocks: b.o.Known, IsLeaf: b.o.IsLeaf, Seen: visible}
 	stopAtHidden := func(node *dag.Node) error {
-		if len(node.Links) > 0 && n.access.Hidden(ctx, node.Cid) {
+		if len(node.Links) > 0 && b.For(Peer).Hides(ctx, node.Cid) {
 			hidden = append(hidden, node.Cid)
 			node.Links = nil
 		}
@@ -35,15 +35,15 @@ func (n *Node) hideSurvivors(ctx context.Context) error {
 		if root.Audience != retain.AsCached {
 			continue
 		}
-		if !root.Mutable && n.holders.Secret(root.Cid) {
+		if !root.Mutable && b.Secret(root.Cid) {
 			hidden = append(hidden, root.Cid)
 		} else if err := walker.Walk(ctx, root.Cid, stopAtHidden); err != nil {
 			return err
 		}
 	}
 
-	if err := n.access.DropPublicCopies(ctx, visible.Has); err != nil {
+	if err := b.DropPublicCopies(ctx, visible.Has); err != nil {
 		return err
 	}
-	return n.access.WithholdBelow(ctx, hidden, visible.Has)
+	return b.WithholdBelow(ctx, hidden, visible.Has)
 }
