@@ -7,6 +7,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -103,9 +104,11 @@ type Receiver struct {
 	PiecesHere int    `json:"pieces_here"` // that the peer has
 	// WebHost means that the peer hosts a web link of the share. Its browsers may lag behind, and need this node until they finish.
 	WebHost bool `json:"web_host,omitempty"`
+	// Written means that the peer has confirmed that it has saved the content.
+	Written bool `json:"written,omitempty"`
 }
 
-// Done reports whether the peer has all pieces.
+// Done reports whether the peer has all pieces. It may still fail to save them; see Written.
 func (r Receiver) Done() bool { return r.Peer != "" && r.PiecesHere == r.Pieces }
 
 // Percent returns the percentage of pieces that the peer has.
@@ -290,12 +293,10 @@ func (s *server) sendShare(ctx context.Context, out *stream, x node.Share) error
 	for _, t := range tickets {
 		item.Tickets = append(item.Tickets, IssuedTicket(t))
 	}
-	item.Out = s.node.IsOut(cmp.Or(x.Version, x.Cid))
-	for _, to := range s.node.Receivers(cmp.Or(x.Version, x.Cid)) {
-		host := adapter.Of(s.node).IsLinkHost(to.Peer, x.Cid)
-		item.Receivers = append(item.Receivers, Receiver{to.Peer.String(), to.Of, to.Leaves, host})
-		item.Out = item.Out && !host // a host stops serving when this node leaves
-	}
+	content := cmp.Or(x.Version, x.Cid)
+	item.Receivers = s.receiversOf(x, content)
+	hasHost := slices.ContainsFunc(item.Receivers, func(r Receiver) bool { return r.WebHost }) // it stops serving when this node leaves
+	item.Out = s.node.IsOut(content) && !hasHost
 	return out.item(item)
 }
 

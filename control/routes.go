@@ -118,6 +118,8 @@ func (s *server) fileRoutes() []route {
 		{"POST", "tickets/browser", s.events(s.browserTicket)},
 		{"POST", "tickets/open", s.events(s.openTicket)},
 		{"POST", "routes/add", s.events(with(flag("port-mapping"), s.addRoutes))},
+		// api_receipt.go
+		{"POST", "tickets/receipt", s.events(with((*params).cid, s.confirmDownload))},
 		// api_live.go
 		{"GET", "live/exclusions", s.events(checked(s.exclusions))},
 		{"POST", "live/exclusions", s.eventsUpTo(exclusionsBytesMax, checked(s.setExclusions))},

@@ -92,6 +92,8 @@ var baseMethods = []method{
 	{"node.Node.ID", 0, nil},
 	{"node.Node.ImportCAR", 0, ofCAR},
 	{"node.Node.InPlace", 0, ofDir},
+	{"node.Node.ConfirmDownload", 0, ofDir},
+	{"node.Node.Downloaders", 0, ofDir},
 	{"node.Node.IsOut", 0, ofDir},
 	{"node.Node.Limits", reports, nil},
 	{"node.Node.List", 0, func(f *fixture) []any { return []any{f.path("sub")} }},

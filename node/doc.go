@@ -18,9 +18,10 @@
 //     Find sources: [Node.FindProviders], [Node.Offers]. Track fetches: [Node.Transfers], [Node.Downloads],
 //     [Node.RemoveDownload].
 //   - Keep or free content: [Node.Pin], [Node.UpdatePin], [Node.PinDirect], [Node.Pins], [Node.Unpin], [Node.GC].
-//   - Share privately: the receiver calls [Node.OpenTicket], and [Node.Part] before it closes. The sender adds with
+//   - Share privately: the receiver calls [Node.OpenTicket], [Node.ConfirmDownload] when it has saved the content,
+//     and [Node.Part] before it closes. The sender adds with
 //     AddOptions.Share and calls [Node.Ticket] or [Node.BrowserTicket]. Track shares: [Node.Shares], [Node.Tickets],
-//     [Node.Receivers], [Node.IsOut]. End them: [Node.Withdraw], [Node.Unshare]. Reach distant receivers:
+//     [Node.Receivers], [Node.Downloaders], [Node.IsOut]. End them: [Node.Withdraw], [Node.Unshare]. Reach distant receivers:
 //     [Node.AddRoutes], [Node.TicketRoute].
 //   - Follow the versions that are added with ShareOptions.Live: [Node.Follow], [Node.Newest], [Node.PinNewest],
 //     [Node.FollowingPins], [Node.UnpinNewest].

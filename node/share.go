@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -270,12 +271,18 @@ func (n *Node) Receivers(root cid.Cid) []exchange.Receiver {
 	return n.exchange.Receivers(root)
 }
 
-// Served returns the roots that have Receivers.
+// Served returns the roots that have Receivers, or new Downloaders.
 func (n adapterAPI) Served() []cid.Cid {
 	if n.exchange == nil {
 		return nil
 	}
-	return n.exchange.Served()
+	roots := n.exchange.Served()
+	for _, root := range n.holders.Downloaded() {
+		if !slices.Contains(roots, root) {
+			roots = append(roots, root)
+		}
+	}
+	return roots
 }
 
 // IsOut reports whether a share's receivers together hold all of it, and so no longer need this node.

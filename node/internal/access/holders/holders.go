@@ -92,6 +92,7 @@ type Holders struct {
 	salt     string        // of decoys
 	meetings chan struct{} // a token for each running rendezvous
 	proving  sync.Map      // of *runningProof, by proofKey
+	written  receiptLog
 
 	loading   sync.Once
 	receiving sync.Mutex    // held while received tickets are written

@@ -20,7 +20,8 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
-// receiptProtocolID tells the issuer of a live ticket which version a follower has. Release 0.3 lacks it.
+// receiptProtocolID tells the issuer of a ticket that a receiver has written its content. A follower names the version
+// by its sequence number, and a single download sends 0 (receipt_download.go). Release 0.3 lacks the protocol.
 //
 //	request: scope (16), sequence number (8), root CID padded with zeros (72)
 //	answer:  0 (1)
@@ -104,10 +105,7 @@ func (h *Holders) sendReceipt(ctx context.Context, t *heldTicket) error {
 	if !due {
 		return nil
 	}
-	request := make([]byte, receiptSize)
-	copy(request, binary.BigEndian.AppendUint64(t.scope[:], r.Sequence))
-	copy(request[receiptRootOffset:], r.Cid.Bytes())
-	_, err := h.receipts.Ask(ctx, h.net.Host, t.Peer.ID, receiptProtocolID, request)
+	err := h.askToTake(ctx, t, *r)
 	if err == nil || errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) {
 		return nil
 	}
@@ -115,12 +113,33 @@ func (h *Holders) sendReceipt(ctx context.Context, t *heldTicket) error {
 	return err
 }
 
+// askToTake sends a receipt to the issuer of a ticket.
+func (h *Holders) askToTake(ctx context.Context, t *heldTicket, r Receipt) error {
+	request := make([]byte, receiptSize)
+	copy(request, binary.BigEndian.AppendUint64(t.scope[:], r.Sequence))
+	copy(request[receiptRootOffset:], r.Cid.Bytes())
+	_, err := h.receipts.Ask(ctx, h.net.Host, t.Peer.ID, receiptProtocolID, request)
+	return err
+}
+
 func (h *Holders) respondReceipt(_ context.Context, s network.Stream, request []byte) []byte {
-	scope := access.Scope(request)
+	scope, from := access.Scope(request), s.Conn().RemotePeer()
 	_, root, err := cid.CidFromBytes(request[receiptRootOffset:])
-	if t := h.validTicket(scope); t != nil && t.issued && err == nil {
-		r := Receipt{root, binary.BigEndian.Uint64(request[len(scope):])}
-		h.withHolder(s.Conn().RemotePeer(), scope, func(x *holder) { x.follows, x.receipt = true, r })
+	t := h.validTicket(scope)
+	if t == nil || !t.issued || err != nil {
+		return []byte{0}
+	}
+
+	r := Receipt{root, binary.BigEndian.Uint64(request[len(scope):])}
+	holds := !t.Proof // such a ticket has no other proof than its scope
+	h.withHolder(from, scope, func(x *holder) {
+		holds = true
+		if r.Sequence > 0 {
+			x.follows, x.receipt = true, r
+		}
+	})
+	if holds && root == t.content() {
+		h.written.add(root, from)
 	}
 	return []byte{0}
 }

@@ -2,14 +2,13 @@ package holders
 
 import (
 	"context"
-	"slices"
+	"math"
 	"sync"
 	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 
-	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
@@ -102,7 +101,7 @@ const (
 
 // Part delays the exit of an online node until the other receivers of a root have all of it or are gone. It calls
 // stays before it waits. It waits for as long as the node has run, up to stayTime. If the issuer has left it waits
-// up to stayTimeMax, since this node may be their only source. Finally it pings its peers, so that its sources
+// until they have made no progress for stayTimeMax, since this node may be their only source. Finally it pings its peers, so that its sources
 // learn that everything has arrived.
 func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
 	t := lookup(h, func(r keyring) *heldTicket { return r.withRoot(root) })
@@ -113,11 +112,15 @@ func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
 		root = t.content()
 	}
 
-	needed := func(r exchange.Receiver) bool { return r.Leaves < r.Of && h.connected(r.Peer) }
 	began, fair := time.Now(), min(time.Since(h.began), stayTime)
-	for told := false; slices.ContainsFunc(h.net.Exchange.Receivers(root), needed); told = true {
-		stayed := time.Since(began)
-		if stayed > stayTimeMax || (stayed > fair && h.connected(t.Peer.ID)) {
+	moved, least := began, math.MaxInt // only a new low is progress, so that newcomers cannot keep this node for ever
+	for told := false; ; told = true {
+		lacking := h.leavesLacking(root)
+		if lacking < least {
+			moved, least = time.Now(), lacking
+		}
+		isRelieved := time.Since(began) > fair && h.connected(t.Peer.ID)
+		if lacking == 0 || isRelieved || time.Since(moved) > stayTimeMax {
 			break
 		}
 		if !told && stays != nil {
@@ -136,4 +139,14 @@ func (h *Holders) Part(ctx context.Context, root cid.Cid, stays func()) {
 	for _, p := range peers[:min(len(peers), holdersMax)] {
 		pings.Go(func() { <-ping.Ping(ctx, h.net.Host, p) })
 	}
+}
+
+// leavesLacking returns how many leaves of a root its connected receivers still need, all together.
+func (h *Holders) leavesLacking(root cid.Cid) (lacking int) {
+	for _, r := range h.net.Exchange.Receivers(root) {
+		if h.connected(r.Peer) {
+			lacking += r.Of - r.Leaves
+		}
+	}
+	return lacking
 }

@@ -234,7 +234,7 @@ func (m *machine) checkCopies() {
 		m.Errorf("%s has excluded bytes in %s: %v", m.name, leaks, err)
 	}
 	for _, folder := range folderNames() {
-		if kept, _ := os.ReadDir(m.Path(folder + "/.p2pnode/kept")); len(kept) > 0 { // usually there is no such folder
+		if kept, _ := filepath.Glob(m.Path("." + folder + ".p2pnode-*/kept/*")); len(kept) > 0 { // usually there is no such folder
 			m.Errorf("%s took published files of %s for its user's edits: %v", m.name, folder, kept)
 		}
 		if toolOf(folder) != "git" {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -100,19 +99,12 @@ func (a *Env) dialOrOpen(ctx context.Context, stop func(), dir string) (*control
 // receiversInterval is how often a serving command polls for downloaders.
 const receiversInterval = 500 * time.Millisecond
 
-// received is a downloader's progress with one share.
-type received struct {
-	Cid string `json:"cid"`
-	control.Receiver
-}
-
 // serveShares reports the downloaders of all shares, until ctx ends or no shares are left.
 func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 	tick := time.NewTicker(receiversInterval)
 	defer tick.Stop()
 	live := a.showsLine()
-	known := make(map[received]control.Receiver) // the last reported state, by share and peer
-	out := make(map[string]bool)                 // by CID: the downloaders together have all pieces
+	receivers := newReceiverWatch(a, live)
 	links := linkWatch{Env: a, live: live}
 
 	// Each poll prints the changes as notes, and collects the running downloads for the progress line.
@@ -126,19 +118,10 @@ func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 				return err
 			}
 
-			busy := slices.ContainsFunc(s.Receivers, func(r control.Receiver) bool { return !r.Done() })
-			if s.Out && busy && !out[s.Cid] && !a.JSON {
-				a.clear(live)
-				a.Note("the downloaders together have all of %s and can finish without this node", ShareName(s))
+			if err := receivers.tell(s, time.Now()); err != nil {
+				return err
 			}
-			out[s.Cid] = s.Out
-
 			for _, r := range s.Receivers {
-				key := received{s.Cid, control.Receiver{Peer: r.Peer}}
-				if err := a.tellReceiver(s, r, known[key], live); err != nil {
-					return err
-				}
-				known[key] = r
 				if !r.Done() && !r.WebHost {
 					now = append(now, fmt.Sprintf("%s %d %%", shortPeer(r.Peer), r.Percent()))
 				}
@@ -156,29 +139,6 @@ func (a *Env) serveShares(ctx context.Context, b *Backend) error {
 			return nil
 		}
 	}
-}
-
-// tellReceiver reports the changes in a downloader's state.
-func (a *Env) tellReceiver(s control.Share, r, before control.Receiver, live bool) error {
-	if r == before {
-		return nil
-	}
-	if a.JSON {
-		return a.Emit("progress", received{s.Cid, r})
-	}
-	switch {
-	case r.WebHost && before.Peer == "":
-		a.clear(live)
-		a.Note("the link's host fetches %s for a browser; stay online until the receiver has it, since the link stops when this node leaves", ShareName(s))
-	case r.WebHost: // its progress says nothing of the browser's
-	case r.Done() && !before.Done():
-		a.clear(live)
-		a.Note("%s has downloaded %s", shortPeer(r.Peer), ShareName(s))
-	case before.Peer == "":
-		a.clear(live)
-		a.Note("%s fetches %s", shortPeer(r.Peer), ShareName(s))
-	}
-	return nil
 }
 
 func (a *Env) showsLine() bool { return !a.Quiet && !a.JSON && a.progress == "auto" && a.canDraw() }

@@ -3,6 +3,7 @@ package env
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/p2pnode/p2pnode/control"
 )
@@ -10,13 +11,12 @@ import (
 func TestHostIsNoDownloader(t *testing.T) {
 	for _, host := range []bool{false, true} {
 		var said strings.Builder
-		a, before := &Env{Stderr: &said}, control.Receiver{}
+		w := newReceiverWatch(&Env{Stderr: &said}, false)
 		for pieces := range 3 {
-			r := control.Receiver{Peer: "peer", Pieces: 2, PiecesHere: pieces, WebHost: host}
-			if err := a.tellReceiver(control.Share{Name: "film"}, r, before, false); err != nil {
+			r := control.Receiver{Peer: "peer", Pieces: 2, PiecesHere: pieces, WebHost: host, Written: pieces == 2}
+			if err := w.tell(control.Share{Name: "film", Receivers: []control.Receiver{r}}, time.Now()); err != nil {
 				t.Fatal(err)
 			}
-			before = r
 		}
 		if strings.Contains(said.String(), "has downloaded") == host || strings.Contains(said.String(), "stay online") != host {
 			t.Errorf("host %t: %s", host, &said)

@@ -25,10 +25,14 @@ func catCommand(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withRef(cmd.Context(), env.JoinTicket(args)[0], func(b *env.Backend, ref string) error {
 				err := a.cat(cmd.Context(), b, control.Ref{Ref: ref, Timeout: timeout}, int64(offset), int64(length))
-				if err == nil {
-					partAtOnce(cmd.Context(), b, ref)
+				if err != nil {
+					return err
 				}
-				return err
+				if offset == 0 && length < 0 {
+					confirm(cmd.Context(), b, ref)
+				}
+				partAtOnce(cmd.Context(), b, ref)
+				return nil
 			})
 		},
 	}

@@ -164,7 +164,11 @@ func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, 
 	if o.Out == "" && filepath.Base(out) != name {
 		done.Renamed = slices.Insert(done.Renamed, 0, extract.Renamed{From: name, To: filepath.Base(out)})
 	}
-	return a.printGot(done, o)
+	err = a.printGot(done, o)
+	if err == nil && !o.DryRun && done.Existing == 0 {
+		confirm(ctx, b, ref)
+	}
+	return err
 }
 
 // getStream is get to standard output, which then carries no JSON result.
@@ -187,11 +191,15 @@ func (a *app) getStream(ctx context.Context, b *env.Backend, ref, name string, o
 	tar.Close()
 	m.End()
 
-	if err == nil && isFolder {
+	if err != nil {
+		return err
+	}
+	confirm(ctx, b, ref)
+	if isFolder {
 		a.noteSkipped(done)
 		a.Note("wrote the folder %s as a tar archive: %s, %s", name, env.Count(done.Files, "file"), env.Size(done.Bytes))
 	}
-	return err
+	return nil
 }
 
 // noteSkipped counts the entries that a get passes over by design.

@@ -150,6 +150,13 @@ func (a *app) getOpened(ctx context.Context, b *env.Backend, t ticket.Ticket, s 
 	return nil
 }
 
+// confirm tells a ticket's sender that all of ref is written. A path is only a part of the share.
+func confirm(ctx context.Context, b *env.Backend, ref string) {
+	if _, err := cid.Decode(ref); err == nil {
+		_, _ = b.ConfirmDownload(ctx, ref) // the output is complete without it, and an older daemon lacks the route
+	}
+}
+
 // partAtOnce lets a ticket's sender hear that all of ref has arrived, before this process closes its node. It does not
 // stay for other downloaders, since a pipe's reader waits for the exit.
 func partAtOnce(ctx context.Context, b *env.Backend, ref string) {

@@ -158,9 +158,14 @@ func (d *downloads) run(ctx context.Context, x *download) {
 		x.State, x.Done = "complete", 1
 	}
 	d.mu.Unlock()
-	if err == nil {
-		<-ctx.Done()
+	if err != nil {
+		return
 	}
+
+	if len(x.path.Segments) == 0 { // the browser needs the sender no longer
+		d.node.ConfirmDownload(ctx, x.path.Root)
+	}
+	<-ctx.Done()
 }
 
 // fetch reads every file of x and discards the bytes, which leaves the blocks in the node's store.
