@@ -9,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
@@ -158,7 +159,7 @@ func (s *server) docRecoverable(ctx context.Context, r *request) (any, error) {
 	}
 	docs, err := s.node.Docs()
 	if err == nil {
-		err = s.node.Connect(ctx, r.text("from"))
+		err = adapter.Of(s.node).Visit(ctx, r.text("from"))
 	}
 	if err != nil {
 		return nil, err

@@ -202,6 +202,7 @@ func baseClasses() []class {
 		{CodeUnreachable, "start the daemon: p2pnode daemon; if it is running, resume the sync: p2pnode doc sync on", true, is(replica.ErrOffline)},
 		{CodeUsage, "", false, is(replica.ErrPresenceLimit)},
 		{CodeGeneral, "bitswap-only peers do not accept offers; to connect to a p2pnode peer: p2pnode peers connect MULTIADDR", true, is(exchange.ErrNoSwarm)},
+		{CodeAuth, "to let the peer learn this node's CIDs: p2pnode peers connect MULTIADDR", false, is(node.ErrUnnamed)},
 		{CodeAuth, "to lift the ban: p2pnode peers allow PEER", false, is(node.ErrBanned)},
 		{CodeUsage, "", false, is(node.ErrSelf)},
 		{CodeAuth, "keep the daemon running until the issuer is back online, or ask another manager for a ticket", true, is(replica.ErrRolePending)},

@@ -16,7 +16,7 @@ type Clearance = machine.Clearance
 const (
 	// Withheld means that it may not.
 	Withheld = machine.Withheld
-	// Pending means that it may not yet. A want is not given up meanwhile, so this answer must not last.
+	// Pending means that it may not yet. A want waits for the answer, as it does for a silent peer.
 	Pending = machine.Pending
 	// Proven means that it may, since the peer knows the CID. The peer probably has the block, too.
 	Proven = machine.Proven

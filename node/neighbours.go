@@ -1,8 +1,8 @@
 package node
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"iter"
 
 	"github.com/ipfs/go-cid"
@@ -12,6 +12,10 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
 )
+
+// ErrUnnamed means that a call would tell a CID to a peer of DefaultNetwork that does not know it, and that
+// Options.Bootstrap, the peering and Connect do not name.
+var ErrUnnamed = neighbours.ErrUnnamed
 
 // openNeighbours makes the screen that keeps CIDs from unnamed peers, and returns the DHT's part in that. A network with
 // a name or a key has neither: to join it is to name its peers.
@@ -73,7 +77,7 @@ func (n *Node) introduce(ctx context.Context, p peer.ID, c cid.Cid) error {
 		return err
 	}
 	if len(n.neighbours.Cleared(ctx, p, c)) == 0 {
-		return errors.Join(ctx.Err(), neighbours.ErrUnproven)
+		return cmp.Or(ctx.Err(), ErrUnnamed)
 	}
 	return nil
 }

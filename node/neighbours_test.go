@@ -16,14 +16,15 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -132,7 +133,7 @@ func TestNeighbourHearsNoCID(t *testing.T) {
 		ann, _ := c.enter(node.Options{})
 		bob, _ := c.enter(node.Options{})
 		eve, overheard := c.enter(node.Options{})
-		must.Succeed(t, eve.Connect(ctx, ann.Addrs()[0]))
+		must.Succeed(t, eve.Connect(ctx, ann.Addrs()[0]), adapter.Of(ann).Visit(ctx, eve.Addrs()[0]))
 		startFollowing(t, eve, publishText(t, ann, "for Eve", node.ShareOptions{})).await("for Eve")
 		startFollowing(t, ann, publishText(t, eve, "for Ann", node.ShareOptions{})).await("for Ann")
 		tickets := blocksOf(t, eve)
@@ -157,7 +158,7 @@ func TestNeighbourHearsNoCID(t *testing.T) {
 			providers(t, view, missing)
 		}
 		about(t, ann, missing.String())
-		if err := ann.Offer(ctx, eve.ID(), own.root); !errors.Is(err, neighbours.ErrUnproven) {
+		if err := ann.Offer(ctx, eve.ID(), own.root); !errors.Is(err, node.ErrUnnamed) {
 			t.Errorf("an offer to a neighbour: %v", err)
 		}
 		c.pass(23 * time.Hour) // the records are renewed
@@ -189,16 +190,16 @@ func TestNeighboursFetchByCID(t *testing.T) {
 		for _, noSwarm := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s,bitswap=%t", name, noSwarm), func(t *testing.T) {
 				var took [2]time.Duration
-				for i, network := range []string{"named", node.DefaultNetwork} {
+				for i, name := range []string{"named", node.DefaultNetwork} {
 					inCafe(t, func(t *testing.T, c *cafe) {
-						ann, _ := c.enter(node.Options{Network: network, NoSwarm: noSwarm})
-						bob, _ := c.enter(node.Options{Network: network, NoSwarm: noSwarm})
+						ann, _ := c.enter(node.Options{Network: name, NoSwarm: noSwarm})
+						bob, _ := c.enter(node.Options{Network: name, NoSwarm: noSwarm})
 						a := addAlbum(t, ann, 1, node.AddOptions{NoPin: true}) // so it has no provider record
 						began := time.Now()
 						fetch(t, bob, a)
 						took[i] = time.Since(began)
 						if s := bob.Stats().Exchange; s.DupBytes+s.Swarm.DupBytes > 1000 {
-							t.Errorf("network %s: %d bytes came twice", network, s.DupBytes+s.Swarm.DupBytes)
+							t.Errorf("network %s: %d bytes came twice", name, s.DupBytes+s.Swarm.DupBytes)
 						}
 					})
 				}
@@ -210,6 +211,48 @@ func TestNeighboursFetchByCID(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The nodes of the old version are left out of the fetch, and so are named to the provider.
+func TestNeighboursUpdatePin(t *testing.T) {
+	for _, keepsOld := range []bool{true, false} {
+		inCafe(t, func(t *testing.T, c *cafe) {
+			ann, overheard := c.enter(node.Options{})
+			bob, _ := c.enter(node.Options{})
+			old := addAlbum(t, bob, 1, node.AddOptions{})
+			if keepsOld {
+				addAlbum(t, ann, 1, node.AddOptions{})
+			}
+			next := addAlbum(t, ann, 2, node.AddOptions{})
+
+			began := time.Now()
+			must.Get(bob.UpdatePin(t.Context(), old.root, unixfs.Path{Root: next.root}, nil))
+			if !keepsOld {
+				wantUnheard(t, overheard, old.root, old.film)
+			} else if took := time.Since(began); took > 3*cafeRoundTrip {
+				t.Errorf("the update has taken %v", took)
+			}
+		})
+	}
+}
+
+// A neighbour that never answers delays no fetch from another, and the failure of one only for a while.
+func TestSilentNeighbour(t *testing.T) {
+	inCafe(t, func(t *testing.T, c *cafe) {
+		ann, _ := c.enter(node.Options{})
+		bob, _ := c.enter(node.Options{})
+		_, eve := c.enter(node.Options{})
+		eve.SetStreamHandler("/p2pnode/neighbour/1", func(network.Stream) {})
+
+		began := time.Now()
+		must.Succeed(t, pinAll(t, bob, addAlbum(t, ann, 1, node.AddOptions{}).root))
+		if took := time.Since(began); took > 3*cafeRoundTrip {
+			t.Errorf("the fetch has taken %v", took)
+		}
+		if err := pinAll(t, bob, nowhere("nobody has this")); !errors.Is(err, block.ErrNotFound) || time.Since(began) > 15*time.Second {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
 }
 
 // The blocks are listed at the first challenge. Later ones are found at once, and removed ones no more.

@@ -36,8 +36,7 @@ import (
 type networking struct {
 	network   string          // its name
 	private   bool            // it has a key
-	joins     bool            // it was told of peers
-	bootstrap []peer.AddrInfo // these
+	bootstrap []peer.AddrInfo // the peers by which it joins
 	scores    *peerscore.Book
 	clocks    *p2phost.Clocks
 

@@ -93,7 +93,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	n.adapterHandle = adapter.NewHandle(&adapterAPI{n})
 	n.webSent = new(atomic.Int64)
 	n.clocks, n.visits = new(p2phost.Clocks), new(ticketaddr.Visits)
-	n.network, n.private, n.joins, n.began = o.Network, len(o.PSK) > 0, len(o.Bootstrap) > 0, time.Now()
+	n.network, n.private, n.began = o.Network, len(o.PSK) > 0, time.Now()
 	n.internetDefault = o.Internet
 
 	if o.Internet {

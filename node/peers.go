@@ -62,6 +62,16 @@ func (n *Node) Addrs() []string {
 // ban it, and it may learn the CIDs that this node provides and fetches. The error is ErrBanned if BanPeer banned it. A
 // /dnsaddr/NAME needs no ID: the peers that its records name are all dialled, and one must answer.
 func (n *Node) Connect(ctx context.Context, addr string) error {
+	return n.connect(ctx, addr, func(p peer.ID) { n.neighbours.Name(p) })
+}
+
+// Visit is Connect for a peer that the owner names for one purpose, such as a document's keeper. It learns no CID by that.
+func (n adapterAPI) Visit(ctx context.Context, addr string) error {
+	return n.connect(ctx, addr, func(peer.ID) {})
+}
+
+// connect passes each peer at addr to note, and dials it.
+func (n *Node) connect(ctx context.Context, addr string, note func(peer.ID)) error {
 	return n.admit(ctx, "connect to "+addr, func(ctx context.Context) error {
 		if n.host == nil || n.gate.Paused() {
 			return fmt.Errorf("connect to %s: %w", addr, ErrOffline)
@@ -74,6 +84,7 @@ func (n *Node) Connect(ctx context.Context, addr string) error {
 		failures := make([]error, len(peers))
 		var dials sync.WaitGroup
 		for i, ai := range peers {
+			note(ai.ID)
 			dials.Go(func() { failures[i] = n.connectNamed(ctx, addr, ai) })
 		}
 		dials.Wait()
@@ -87,7 +98,6 @@ func (n *Node) Connect(ctx context.Context, addr string) error {
 // connectNamed connects to a peer that the operator has named by addr.
 func (n *Node) connectNamed(ctx context.Context, addr string, ai peer.AddrInfo) error {
 	n.trust(ai.ID)
-	n.neighbours.Name(ai.ID)
 	if n.scores.Banned(ai.ID) {
 		return fmt.Errorf("connect to %s: %w", addr, ErrBanned)
 	}
@@ -229,7 +239,8 @@ func (n *Node) Provide(ctx context.Context, c cid.Cid) error {
 
 // Offer notifies a connected peer that it may fetch the DAG below c; the peer decides whether to do so. Private
 // content is offered only to a peer that proves its ticket; otherwise the error is ErrPrivate. In DefaultNetwork, other
-// content is offered only to a peer that this node names, as by Connect, or that knows c already.
+// content is offered only to a peer that this node names, as by Connect, or that knows c already; otherwise
+// the error is ErrUnnamed.
 func (n *Node) Offer(ctx context.Context, to peer.ID, c cid.Cid) error {
 	return n.admit(ctx, "offer "+c.String(), func(ctx context.Context) error {
 		if n.exchange == nil {

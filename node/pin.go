@@ -130,6 +130,7 @@ func (n *Node) firstNodes(ctx context.Context, root cid.Cid, most int) ([]cid.Ci
 		if err != nil {
 			return nil, err
 		}
+		n.neighbours.Read(b) // a neighbour that knows root may then be told the list
 		next, err := links(b)
 		if err != nil {
 			return nil, err

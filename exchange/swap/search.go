@@ -311,7 +311,9 @@ func (m *Machine) maybeFail(w *want, open, unasked int) bool {
 	switch {
 	case unasked > 0, m.awaitsProviders(w), m.now.Sub(ps.lastExpectedAt) < graceTime:
 		return false
-	case silence && m.toleratesSilence(w), m.screened(w, machine.Pending) > 0:
+	case silence && m.toleratesSilence(w):
+		return false
+	case m.now.Sub(ps.began) < silenceTotalMax && m.screened(w, machine.Pending) > 0:
 		return false
 	}
 	m.stats.Failed++

@@ -39,7 +39,7 @@ func (f *fetch) permits(id peer.ID) bool {
 }
 
 // clearanceFor returns a function for a peer's least clearance among the CIDs that an Open of the DAG names. The stops
-// may be of another DAG, so they are looked at only if the root is cleared.
+// may be of another DAG. It looks no further than the first that is not cleared, since one proof often clears them all.
 func (m *Machine) clearanceFor(key Key) func(peer.ID) machine.Clearance {
 	if m.o.Clearance == nil {
 		return func(peer.ID) machine.Clearance { return machine.Trusted }
@@ -47,9 +47,11 @@ func (m *Machine) clearanceFor(key Key) func(peer.ID) machine.Clearance {
 	stops := key.Stops()
 	return func(id peer.ID) machine.Clearance {
 		least := m.o.Clearance(id, key.Root)
-		if least.Allows() {
-			for _, c := range stops {
-				least = min(least, m.o.Clearance(id, c))
+		for _, c := range stops {
+			stop := m.o.Clearance(id, c)
+			least = min(least, stop)
+			if !stop.Allows() {
+				break
 			}
 		}
 		return least

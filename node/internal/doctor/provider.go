@@ -78,7 +78,7 @@ func (d *Doctor) ask(ctx context.Context, p peer.ID, root, c cid.Cid) holding {
 		return withdrawn
 	case errors.Is(err, ticket.ErrPaused):
 		return paused
-	case errors.Is(err, neighbours.ErrUnproven):
+	case errors.Is(err, neighbours.ErrUnnamed):
 		return lacks
 	case err != nil:
 		return unproven

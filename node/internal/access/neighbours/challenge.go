@@ -65,24 +65,32 @@ func tag(h multihash.Multihash, r role, from, to peer.ID) []byte {
 	return mac.Sum(nil)[:tagSize]
 }
 
+// requestFor returns the request for up to batchSize CIDs.
+func requestFor(cids []cid.Cid, from, to peer.ID) []byte {
+	request := make([]byte, batchSize*entrySize)
+	for i, c := range cids {
+		h := hintOf(c.Hash())
+		copy(request[i*entrySize:], append(h[:], tag(c.Hash(), initiator, from, to)...))
+	}
+	return request
+}
+
 // challengeIfDue queues a challenge, unless one is under way or has just failed. If the queue is full, the CID stays
 // withheld until the exchange tries again. mu is held.
-func (s *Screen) challengeIfDue(p peer.ID, n *neighbour, f *fact) {
-	switch age := time.Since(f.failedAt); {
+func (s *Screen) challengeIfDue(p peer.ID, n *neighbour, q *question) {
+	switch age := time.Since(q.failedAt); {
 	case len(n.queue) == queueMax:
 		return
-	case f.state == unasked, f.state == failed && age >= staleTime:
-		f.state = asking
-	case f.state == failed && age >= repeatPause:
-		f.state = reasking
+	case q.state == unasked, q.state == failed && age >= staleTime:
+		q.state = asking
+	case q.state == failed && age >= repeatPause:
+		q.state = reasking
 	default:
 		return
 	}
 
-	f.sought, f.hint = true, hintOf(f.cid.Hash())
-
-	// A worker that has not started yet takes all that the exchange's present step queues.
-	n.queue = append(n.queue, f)
+	// The first CID of each batch starts a worker. The others of the exchange's present step mostly join it in time.
+	n.queue = append(n.queue, q.cid)
 	if len(n.queue)%batchSize == 1 && n.workers < workersMax {
 		n.workers++
 		go s.work(p, n)
@@ -102,12 +110,10 @@ func (s *Screen) work(p peer.ID, n *neighbour) {
 }
 
 // takeBatch takes the next CIDs from a neighbour's queue. If there are none, the calling worker has ended.
-func (s *Screen) takeBatch(n *neighbour) (batch []cid.Cid) {
+func (s *Screen) takeBatch(n *neighbour) []cid.Cid {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, f := range n.queue[:min(len(n.queue), batchSize)] {
-		batch = append(batch, f.cid)
-	}
+	batch := slices.Clone(n.queue[:min(len(n.queue), batchSize)])
 	n.queue = slices.Delete(n.queue, 0, len(batch))
 	if len(batch) == 0 {
 		n.workers--
@@ -119,12 +125,7 @@ func (s *Screen) takeBatch(n *neighbour) (batch []cid.Cid) {
 // can have shown its knowledge by a provider record.
 func (s *Screen) challenge(ctx context.Context, p peer.ID, cids []cid.Cid) {
 	self := s.o.Host.ID()
-	request := make([]byte, 0, batchSize*entrySize)
-	for _, c := range cids {
-		hint := hintOf(c.Hash())
-		request = append(append(request, hint[:]...), tag(c.Hash(), initiator, self, p)...)
-	}
-	answer, err := s.challenges.Ask(ctx, s.o.Host, p, protocolID, request[:cap(request)])
+	answer, err := s.challenges.Ask(ctx, s.o.Host, p, protocolID, requestFor(cids, self, p))
 	if err != nil && !redial.Unsupported(err) {
 		s.o.Logger.Debug("cannot challenge a neighbour", "peer", p, "err", err)
 	}
@@ -144,8 +145,8 @@ func (s *Screen) challenge(ctx context.Context, p peer.ID, cids []cid.Cid) {
 func (s *Screen) noteFailure(p peer.ID, c cid.Cid) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f := s.neighbour(p).fact(s.idOf(c), c); f.state != known {
-		f.state, f.failedAt = failed, time.Now()
+	if q, open := s.neighbour(p).questions.Peek(s.idOf(c)); open {
+		q.state, q.failedAt = failed, time.Now()
 	}
 }
 
@@ -180,9 +181,9 @@ func (s *Screen) respond(ctx context.Context, stream network.Stream, request []b
 func (s *Screen) sought(p peer.ID, h hint) (cids []cid.Cid) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, f := range s.neighbour(p).facts.Values() {
-		if f.sought && f.hint == h {
-			cids = append(cids, f.cid)
+	for _, q := range s.neighbour(p).questions.Values() {
+		if q.hint == h {
+			cids = append(cids, q.cid)
 		}
 	}
 	return cids

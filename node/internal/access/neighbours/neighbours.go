@@ -35,17 +35,18 @@ import (
 const (
 	// absentMax is how many neighbours are remembered besides the connected ones.
 	absentMax = 256
-	// factsMax is how many CIDs are remembered for one neighbour. Each use renews one, and a forgotten one is asked again.
-	factsMax = 1024
+	// knownMax is how many CIDs one neighbour is remembered to know, and questionsMax how many others it has been asked
+	// about. Each use renews one, and a forgotten one is asked again.
+	knownMax     = 1024
+	questionsMax = 1024
 	// repeatPause is how long a neighbour's failure to prove a CID stands. It may get the block at any time.
 	repeatPause = time.Second
 	// staleTime is the age from which such a failure says nothing, so that a fetch awaits the next answer as it does the first.
 	staleTime = 5 * time.Second
 )
 
-// ErrUnproven means that a CID is kept from a neighbour.
-var ErrUnproven = errors.New("the peer does not know the CID, and this node has not named that peer; " +
-	"to let it learn this node's CIDs: p2pnode peers connect ADDRESS")
+// ErrUnnamed means that a CID is kept from a neighbour.
+var ErrUnnamed = errors.New("in the default network, a peer that this node has not named is told no new CID")
 
 // Options configure a Screen. All fields are required.
 type Options struct {
@@ -84,30 +85,29 @@ type blockID uint64
 
 func (s *Screen) idOf(c cid.Cid) blockID { return blockID(maphash.Bytes(s.seed, c.Hash())) }
 
-// A neighbour has the facts about one peer.
+// A neighbour has what one peer knows, and what it is asked. Many questions in vain thus displace no proof.
 type neighbour struct {
-	facts   *simplelru.LRU[blockID, *fact]
-	queue   []*fact // to be asked
-	workers int     // goroutines that empty the queue
+	known     *simplelru.LRU[blockID, struct{}]
+	questions *simplelru.LRU[blockID, *question]
+	queue     []cid.Cid // to be asked
+	workers   int       // goroutines that empty the queue
 }
 
-// A fact says whether a neighbour knows one CID.
-type fact struct {
+// A question is a CID that a fetch would like to name to a neighbour, which has not proven it.
+type question struct {
 	cid      cid.Cid
-	state    factState
+	hint     hint
+	state    questionState
 	failedAt time.Time // of the last challenge
-	sought   bool      // a fetch has challenged the neighbour for it
-	hint     hint      // set if it is sought
 }
 
-type factState uint8
+type questionState uint8
 
 const (
-	unasked  factState = iota
-	asking             // a challenge is under way, and fetches wait for it
-	failed             // the last challenge has brought no proof
-	reasking           // a challenge is under way soon after a failed one
-	known
+	unasked  questionState = iota
+	asking                 // a challenge is under way, and fetches wait for it
+	failed                 // the last challenge has brought no proof
+	reasking               // a challenge is under way soon after a failed one
 )
 
 // New returns a screen that trusts no peer yet.
@@ -177,9 +177,9 @@ func (s *Screen) Clearance(p peer.ID, c cid.Cid) exchange.Clearance {
 
 	clearance := exchange.Withheld
 	for id, above := range s.lineage.from(c) {
-		f := n.fact(id, above)
-		s.challengeIfDue(p, n, f)
-		if f.state == asking {
+		q := n.question(id, above)
+		s.challengeIfDue(p, n, q)
+		if q.state == asking {
 			clearance = exchange.Pending
 		}
 	}
@@ -189,7 +189,7 @@ func (s *Screen) Clearance(p peer.ID, c cid.Cid) exchange.Clearance {
 // isProven reports whether a neighbour knows c or a block above it. mu is held.
 func (s *Screen) isProven(n *neighbour, c cid.Cid) bool {
 	for id := range s.lineage.from(c) {
-		if f, ok := n.facts.Get(id); ok && f.state == known {
+		if _, ok := n.known.Get(id); ok {
 			return true
 		}
 	}
@@ -218,17 +218,17 @@ func (s *Screen) Heard(p peer.ID, c cid.Cid) {
 		return
 	}
 	s.mu.Lock()
-	f := s.neighbour(p).fact(s.idOf(c), c)
-	before := f.state
-	f.state = known
+	n, id := s.neighbour(p), s.idOf(c)
+	n.known.Add(id, struct{}{})
+	wasAsked := n.questions.Remove(id)
 	s.mu.Unlock()
 
-	if before != known && before != unasked { // otherwise no fetch was held back
+	if wasAsked { // otherwise no fetch was held back
 		s.o.Changed(p)
 	}
 }
 
-// neighbour returns the facts about a peer, which may be new. mu is held.
+// neighbour returns the entry of a peer, which may be new. mu is held.
 func (s *Screen) neighbour(p peer.ID) *neighbour {
 	if n := s.neighbours[p]; n != nil {
 		return n
@@ -236,8 +236,9 @@ func (s *Screen) neighbour(p peer.ID) *neighbour {
 	if len(s.neighbours) >= absentMax {
 		s.forgetAbsent()
 	}
-	facts, _ := simplelru.NewLRU[blockID, *fact](factsMax, nil) // the size is positive
-	s.neighbours[p] = &neighbour{facts: facts}
+	known, _ := simplelru.NewLRU[blockID, struct{}](knownMax, nil) // the sizes are positive
+	questions, _ := simplelru.NewLRU[blockID, *question](questionsMax, nil)
+	s.neighbours[p] = &neighbour{known: known, questions: questions}
 	return s.neighbours[p]
 }
 
@@ -255,12 +256,12 @@ func (s *Screen) forgetAbsent() {
 	}
 }
 
-// fact returns the neighbour's fact for a CID, which may be new.
-func (n *neighbour) fact(id blockID, c cid.Cid) *fact {
-	f, ok := n.facts.Get(id)
+// question returns the neighbour's question for a CID, which may be new.
+func (n *neighbour) question(id blockID, c cid.Cid) *question {
+	q, ok := n.questions.Get(id)
 	if !ok {
-		f = &fact{cid: c}
-		n.facts.Add(id, f)
+		q = &question{cid: c, hint: hintOf(c.Hash())}
+		n.questions.Add(id, q)
 	}
-	return f
+	return q
 }

@@ -12,8 +12,10 @@ import (
 
 func offerCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:         "offer CID PEER…",
-		Short:       "Offer content to connected peers, by peer ID",
+		Use:   "offer CID PEER…",
+		Short: "Offer content to connected peers, by peer ID",
+		Long: "Offer content to connected peers, which decide whether to fetch it. In the default network, first name\n" +
+			"each peer with p2pnode peers connect, unless it is a bootstrap or peering peer.",
 		Args:        cobra.MinimumNArgs(2),
 		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -57,8 +57,10 @@ func peersLsCommand(a *app) *cobra.Command {
 
 func peersConnectCommand(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use:         "connect MULTIADDR…",
-		Short:       "Connect to peers by multiaddr, as printed by p2pnode id",
+		Use:   "connect MULTIADDR…",
+		Short: "Connect to peers by multiaddr, as printed by p2pnode id",
+		Long: "Connect to peers, and trust them until the daemon stops. In the default network, that lets them learn the\n" +
+			"CIDs that this node pins and fetches. A peer that is merely met there, as by mDNS, learns none.",
 		Args:        cobra.MinimumNArgs(1),
 		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
