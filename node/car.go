@@ -71,6 +71,7 @@ func (n *Node) eachBlock(ctx context.Context, s *Session, root cid.Cid, visit fu
 		if err != nil {
 			return nil, err
 		}
+		s.follow(ctx, b)
 		return codec.Links(b)
 	})
 }

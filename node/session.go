@@ -121,12 +121,18 @@ func (s *Session) get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (_ blo
 		}
 	}
 
-	// Even a stored node is shown to the network's reader, because its links inherit its route.
 	if err == nil && c.Type() != cid.Raw {
-		s.network.Read(ctx, b)
-		s.screen.Read(b)
+		s.follow(ctx, b)
 	}
 	return b, err
+}
+
+// follow must see each node, even a stored one, before its links are fetched: they inherit its route.
+func (s *Session) follow(ctx context.Context, node block.Block) {
+	if s.network != nil {
+		s.network.Read(ctx, node)
+		s.screen.Read(node)
+	}
 }
 
 // await is Get for a caller that needs no bytes, which lets the exchange reuse their memory.

@@ -181,7 +181,7 @@ func (r *Reader) sessionFor(ctx context.Context, c cid.Cid) (*session, error) {
 	if way.private && !way.entry.Defined() {
 		t = r.h.ticketFor(ctx, way, c)
 	}
-	if t == nil && way.private && !r.mayAskInPublic(ctx, way) {
+	if t == nil && way.private && !r.mayAskInPublic(ctx, c, way) {
 		return nil, &refusal{errNoTicket}
 	}
 

@@ -1,6 +1,7 @@
 package holders
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -50,9 +51,9 @@ func (r *Reader) enter(node cid.Cid) {
 }
 
 // mayAskInPublic reports whether a private block for which there is no ticket may be named to any peer.
-func (r *Reader) mayAskInPublic(ctx context.Context, way route) bool {
+func (r *Reader) mayAskInPublic(ctx context.Context, c cid.Cid, way route) bool {
 	r.mu.Lock()
-	named, repairs := r.named, r.repairsPrivate
+	named, repairs := cmp.Or(r.named, r.root(), c), r.repairsPrivate
 	r.mu.Unlock()
 
 	switch {
@@ -60,12 +61,13 @@ func (r *Reader) mayAskInPublic(ctx context.Context, way route) bool {
 		return r.isPublic(ctx, way.entry, func() bool { return true })
 	case repairs:
 		return false // no user has named anything
-	case named.Defined(): // it may stand for a ticket that the caller has opened
-		isValid := func(t *heldTicket) bool { return t.Proof && t.ended() == nil }
-		return r.isPublic(ctx, named, func() bool { return r.h.ticketReaching(ctx, named, isValid) == nil })
-	default:
-		return true // the caller has named the block itself, as on an empty repo
+	case c == named:
+		return true // as on an empty repo
 	}
+
+	// The caller's CID may stand for a ticket that it has opened.
+	isValid := func(t *heldTicket) bool { return t.Proof && t.ended() == nil }
+	return r.isPublic(ctx, named, func() bool { return r.h.ticketReaching(ctx, named, isValid) == nil })
 }
 
 // isPublic reports whether a public source has an entry. Peers are asked once at most, and only if mayName agrees.
