@@ -30,7 +30,8 @@ func (tw *twin) steps() []func() string {
 	questions := []func() string{tw.visit, tw.visit, tw.visit, tw.visit, tw.visit, tw.visitCache, tw.ask, tw.findProviders}
 	roots := []func() string{tw.pinRecord, tw.importRecord, tw.collect}
 	repo := []func() string{tw.unpinAll, tw.backUp, tw.backUp, tw.restart, tw.restore, tw.recover, tw.rollBack}
-	return slices.Concat(slices.Repeat(questions, 4), slices.Repeat(roots, 3), repo)
+	holders := []func() string{tw.returnWithTicket, tw.returnWithTicket, tw.finishAmidTickets}
+	return slices.Concat(slices.Repeat(questions, 4), slices.Repeat(roots, 3), repo, holders)
 }
 
 // drawBlock returns any block, public or private.
@@ -46,7 +47,7 @@ func (tw *twin) visit() string {
 	path := pick(tw.rng, []string{tw.drawBlock().String(), root.String() + "/", fmt.Sprint(root, "/file", tw.rng.IntN(3))})
 	path += pick(tw.rng, []string{"", "", "?format=raw", "?format=car", "?format=tar"})
 	method := pick(tw.rng, []string{http.MethodGet, http.MethodGet, http.MethodGet, http.MethodHead})
-	header := pick(tw.rng, []http.Header{{}, {}, {"Range": {"bytes=300-400"}}, {"Accept": {"text/html"}}})
+	header := pick(tw.rng, []http.Header{{}, {}, {"Range": {"bytes=300-400"}}, {"Accept": {"text/html"}}, {"Origin": {"https://page.example"}}})
 
 	answer, complete := tw.request(method, path, header)
 	if !complete {
@@ -89,6 +90,9 @@ func (tw *twin) request(method, path string, header http.Header) (answer *httpte
 	r := httptest.NewRequestWithContext(ctx, method, "/ipfs/"+path, nil)
 	r.Host = twinAddr
 	r.Header = header.Clone()
+	if header.Get("Origin") != "" { // a stranger's page in the owner's browser
+		r.Host, r.RemoteAddr = "127.0.0.1:8080", "127.0.0.1:50000"
+	}
 	answer = httptest.NewRecorder()
 	tw.gateway.ServeHTTP(answer, r)
 	return answer, true
@@ -128,6 +132,20 @@ func (tw *twin) ask() string {
 	_, err := tw.asker.GC(tw.ctx(), node.GCOptions{})
 	must(err, "empty the stranger's store")
 	return fmt.Sprintf("the stranger asks for %v, and gets %v", shortCIDs(wanted[0]), shortCIDs(got...))
+}
+
+// neighbourHasHeard returns the blocks that were named to the neighbour since the last call.
+func (tw *twin) neighbourHasHeard() (heard []cid.Cid) {
+	for _, r := range tw.overheard.drain() {
+		for _, f := range tw.folders {
+			for _, c := range f.blocks {
+				if r.contains(c.Hash()) {
+					heard = append(heard, c)
+				}
+			}
+		}
+	}
+	return heard
 }
 
 // findProviders asks as the gateway's routing API does, for content that the origin has just announced.
@@ -254,5 +272,6 @@ func (tw *twin) rollBack() string {
 	must(os.CopyFS(tw.repo, backup), "copy the backup")
 	must(os.Chmod(filepath.Join(tw.repo, "key"), 0o600), "protect the key")
 	tw.start()
+	tw.rolledBack = true
 	return "roll back"
 }

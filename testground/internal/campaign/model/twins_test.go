@@ -21,14 +21,15 @@ var (
 const twinSteps = 30
 
 // TestTwins gives two nodes the same public content and peers, and one of them private content too. Visitors and
-// strangers must get the same answers from both. Each twin has a network of its own, so that neither serves the other.
+// strangers must get the same answers from both. A neighbour in the default network must hear no CID from
+// either. Each twin has a network of its own, so that neither serves the other.
 func TestTwins(t *testing.T) {
 	testbed.Long(t)
 	for seed := *twinsFirst; seed < *twinsFirst+*twinsSequences; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			// The private twin runs first, since the CID of its attachment is random.
 			private := runTwin(t, seed, (*twin).addPrivateContent)
-			plain := runTwin(t, seed, func(tw *twin) { tw.attachment = private.attachment })
+			plain := runTwin(t, seed, func(tw *twin) { tw.attachment, tw.withdrawn = private.attachment, private.withdrawn })
 
 			for i, want := range plain.answers {
 				if got := private.answers[i]; got != want {
@@ -53,11 +54,15 @@ func runTwin(t *testing.T, seed uint64, prepare func(*twin)) (tw *twin) {
 		defer tw.close()
 		tw.addPublicContent()
 		prepare(tw)
+		tw.withdrawAfterBackup()
 
 		for range twinSteps {
 			tw.settle()
 			step := pick(tw.rng, tw.steps())
 			tw.answers = append(tw.answers, step())
+			if heard := tw.neighbourHasHeard(); len(heard) > 0 {
+				t.Fatalf("the neighbour has heard %v after\n%s", shortCIDs(heard...), strings.Join(tw.answers, "\n"))
+			}
 		}
 	})
 	return tw

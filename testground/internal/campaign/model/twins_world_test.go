@@ -23,6 +23,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/gateway"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	tickets "github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/fabric"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -53,9 +54,18 @@ type twin struct {
 	asker   *node.Node // a stranger that is connected to the twin alone
 	library *node.Node // has all blocks, and no network
 
+	network   string
+	neighbour *node.Node // dials the twin in the default network, and asks for nothing; nil in a named one
+	overheard tap        // by the neighbour
+
 	folders    []twinFolder
 	attachment cid.Cid
 	answers    []string
+
+	isPrivate  bool
+	rolledBack bool
+	withdrawn  []string         // tickets that the private twin has issued
+	unfinished []tickets.Ticket // that it has received
 }
 
 // A twinFolder is content that may be public somewhere, private at the private twin, both or neither.
@@ -71,12 +81,19 @@ func pick[T any](rng *rand.Rand, list []T) T { return list[rng.IntN(len(list))] 
 
 func newTwin(t *testing.T, seed uint64) *twin {
 	tw := &twin{world: newWorld(t, nil), rng: rand.New(rand.NewPCG(seed, 0))}
+	tw.network = pick(tw.rng, []string{networkName, node.DefaultNetwork})
 	tw.library = tw.open(node.Options{Offline: true})
 	tw.origin = tw.open(tw.optionsAt("20.2.0.1"))
 	tw.friend = tw.open(tw.optionsAt("20.3.0.1"))
 	elsewhere := tw.optionsAt("20.4.0.1")
 	elsewhere.Network = "elsewhere"
 	tw.asker = tw.open(elsewhere)
+	if tw.network == node.DefaultNetwork {
+		addr := netip.MustParseAddr("20.5.0.1")
+		o := tw.networked(addr, tw.overheard.transport(tw.fabric.NIC(addr, fabric.Line{})))
+		o.Network = tw.network
+		tw.neighbour = tw.open(o)
+	}
 
 	tw.repo = tw.newPath("repo")
 	tw.start()
@@ -85,7 +102,9 @@ func newTwin(t *testing.T, seed uint64) *twin {
 
 func (tw *twin) optionsAt(ip string) node.Options {
 	addr := netip.MustParseAddr(ip)
-	return tw.networked(addr, tw.fabric.NIC(addr, fabric.Line{}).Transport())
+	o := tw.networked(addr, tw.fabric.NIC(addr, fabric.Line{}).Transport())
+	o.Network = tw.network
+	return o
 }
 
 func (tw *twin) open(o node.Options) *node.Node {
@@ -100,6 +119,9 @@ func (tw *twin) start() {
 	tw.node = tw.open(o)
 	for _, peer := range []*node.Node{tw.origin, tw.friend, tw.asker} {
 		must(tw.node.Connect(tw.ctx(), peer.Addrs()[0]), "connect the twin")
+	}
+	if tw.neighbour != nil {
+		must(tw.neighbour.Connect(tw.ctx(), tw.node.Addrs()[0]), "connect the neighbour")
 	}
 
 	view := tw.node.Public()
@@ -116,8 +138,10 @@ func (tw *twin) stop() {
 }
 
 func (tw *twin) close() {
-	for _, n := range []*node.Node{tw.node, tw.origin, tw.friend, tw.asker, tw.library} {
-		must(n.Close(), "close a node")
+	for _, n := range []*node.Node{tw.node, tw.origin, tw.friend, tw.asker, tw.library, tw.neighbour} {
+		if n != nil {
+			must(n.Close(), "close a node")
+		}
 	}
 	tw.fabric.Close()
 }
@@ -139,7 +163,7 @@ func (tw *twin) drawFolder() twinFolder {
 	f := twinFolder{
 		profile: build.V1_2025,
 		public:  pick(tw.rng, []string{"origin", "origin", "origin", "friend", "twin", "nobody", "nobody", "nobody"}),
-		private: pick(tw.rng, []string{"nothing", "nothing", "share", "delivered share", "old version", "ticket", "unfinished ticket"}),
+		private: pick(tw.rng, []string{"nothing", "nothing", "share", "delivered share", "old version", "withdrawn share", "ticket", "unfinished ticket"}),
 	}
 	f.profile.ChunkSize = twinChunkSize
 	f.profile.V0 = tw.rng.IntN(4) == 0 // its leaves are not raw
@@ -182,6 +206,7 @@ func (tw *twin) add(n *node.Node, f twinFolder, o node.AddOptions) (root cid.Cid
 
 // addPrivateContent makes this the private twin. It draws no random number, so both twins take the same steps.
 func (tw *twin) addPrivateContent() {
+	tw.isPrivate = true
 	for i, f := range tw.folders {
 		share := node.AddOptions{Share: new(node.ShareOptions)}
 		switch f.private {
@@ -198,6 +223,9 @@ func (tw *twin) addPrivateContent() {
 				f.files = [][]byte{[]byte(text)}
 				tw.add(tw.node, f, share)
 			}
+		case "withdrawn share":
+			_, ticket := tw.add(tw.node, f, share)
+			tw.withdrawn = append(tw.withdrawn, ticket)
 		case "ticket":
 			_, ticket := tw.add(tw.friend, f, share)
 			tw.receive(tw.node, ticket)
@@ -207,6 +235,7 @@ func (tw *twin) addPrivateContent() {
 			must(err, "open a ticket")
 			_, err = tw.node.Session(tw.ctx()).Get(tw.ctx(), root)
 			must(err, "fetch the root of a ticket")
+			tw.unfinished = append(tw.unfinished, parseTicket(ticket))
 		}
 	}
 	tw.addAttachment()
