@@ -63,9 +63,8 @@ func newGateway(n *node.Node, l net.Listener, o gateway.Options) (Endpoint, erro
 	return Endpoint{gateway.Server(h), gateway.WrapListener(l)}, nil
 }
 
-// privateHandler serves one root to the clients that know its address.
-func (d *Daemon) privateHandler(root gateway.Root) (http.Handler, error) {
-	n := d.node
+// privateHandler serves one root of a view of the node to the clients that know its address.
+func (d *Daemon) privateHandler(n *node.Node, root gateway.Root) (http.Handler, error) {
 	o := gateway.Options{
 		Denylist: n, Lend: n.Lend, Logger: d.log,
 		RetrievalTimeout: d.config.RetrievalTimeout(), PauseMax: gatewayPauseMax,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/privateurl"
 	"github.com/p2pnode/p2pnode/internal/net/connlimit"
@@ -22,6 +23,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
+	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // addresses is a node with the daemon's server of private addresses.
@@ -87,6 +89,7 @@ func TestPrivateAddressServesItsRoot(t *testing.T) {
 		folder:                        `href="./a%20b"`,
 		folder + "a%20b/":             `href="./c:d%3F.txt"`,
 		folder + "a%20b/c:d%3F.txt":   "below",
+		folder + "/top.txt":           "0123456789",
 		folder + "site/":              "<p>page",
 		folder + "?format=tar":        "below",
 		file:                          "alone",
@@ -124,6 +127,20 @@ func TestPrivateAddressReachesNothingElse(t *testing.T) {
 	}
 	if answer, _ := a.get(inner+"f", "Host", "stranger.example"); answer.StatusCode != http.StatusForbidden {
 		t.Errorf("a request under a stranger's name gets %s", answer.Status)
+	}
+}
+
+func TestAddressOfAPublicFolderHidesTheSharesThatItLinksTo(t *testing.T) {
+	a := newAddresses(t)
+	links := []codec.Link{{Name: "f", Cid: a.share(map[string]string{"": "classified"})}}
+	folder := must.Get(block.New((&codec.Node{Type: codec.TypeDir, Links: links}).Encode(), block.Prefix{Codec: cid.DagProtobuf}))
+	w := a.node.NewBlockWriter()
+	defer w.Close()
+	must.Do(w.Put(t.Context(), folder))
+	must.Do(w.Flush(t.Context()))
+
+	if answer, body := a.get(a.issue(folder.Cid()) + "f"); answer.StatusCode != http.StatusGatewayTimeout {
+		t.Errorf("the linked share gets %s, %q", answer.Status, body)
 	}
 }
 

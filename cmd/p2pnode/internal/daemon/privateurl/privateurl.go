@@ -33,8 +33,8 @@ const addressesMax = 1024
 
 // Options configure a Server. All are required.
 type Options struct {
-	// Handler makes the handler of a root, as gateway.NewPrivate does.
-	Handler func(gateway.Root) (http.Handler, error)
+	// Handler makes the handler of a root that is read from a view of the node, as gateway.NewPrivate does.
+	Handler func(*node.Node, gateway.Root) (http.Handler, error)
 	// Clients limits the connections.
 	Clients *connlimit.Budget
 }
@@ -59,6 +59,7 @@ type address struct {
 	secret  string
 	root    gateway.Root
 	share   node.Share // with which it ends; zero if the root is no share of this node
+	view    *node.Node
 	handler http.Handler
 }
 
@@ -81,11 +82,15 @@ func (s *Server) Issue(ctx context.Context, at unixfs.Path, name string) (string
 	if err := s.node.CheckPath(at); err != nil {
 		return "", err
 	}
-	link, err := unixfs.Resolve(ctx, s.node.Session(ctx), at)
+	view := s.node
+	if !share.Cid.Defined() { // the links of any other root may be a stranger's
+		view = adapter.Of(s.node).Below(ctx, at.Root)
+	}
+	link, err := unixfs.Resolve(ctx, view.Session(ctx), at)
 	if err != nil {
 		return "", err
 	}
-	a := &address{secret: rand.Text(), root: gateway.Root{Path: at}, share: share}
+	a := &address{secret: rand.Text(), root: gateway.Root{Path: at}, share: share, view: view}
 	if link.Type != unixfs.TypeDir {
 		a.root.FileName = fileName(name, at, share)
 	}
@@ -125,7 +130,8 @@ func (s *Server) add(a *address) (_ string, err error) {
 	defer s.mu.Unlock()
 	for _, other := range s.addresses {
 		sameRoot := other.root.Path.String() == a.root.Path.String() && other.root.FileName == a.root.FileName
-		if sameRoot && other.share.Cid == a.share.Cid {
+		sameRights := (other.view == s.node) == (a.view == s.node)
+		if sameRoot && sameRights && other.share.Cid == a.share.Cid {
 			return s.urlOf(other), nil
 		}
 	}
@@ -134,7 +140,7 @@ func (s *Server) add(a *address) (_ string, err error) {
 			Hint: "end them all with p2pnode url --end"}
 	}
 
-	if a.handler, err = s.options.Handler(a.root); err != nil {
+	if a.handler, err = s.options.Handler(a.view, a.root); err != nil {
 		return "", err
 	}
 	if err := s.listen(); err != nil {
@@ -190,7 +196,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "private, no-store")
 	w.Header().Set("Referrer-Policy", "no-referrer")
 
-	secret, _, hasSlash := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	secret, rest, hasSlash := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	a := s.find(r.Context(), secret)
 	switch {
 	case a == nil:
@@ -198,7 +204,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !hasSlash: // relative links need it
 		http.Redirect(w, r, (&url.URL{Path: "/" + secret + "/", RawQuery: r.URL.RawQuery}).String(), http.StatusTemporaryRedirect)
 	default:
-		http.StripPrefix("/"+secret, a.handler).ServeHTTP(w, r)
+		prefix := "/" + secret
+		if strings.HasPrefix(rest, "/") { // a script has appended "/name" to a folder's address
+			prefix += "/"
+		}
+		http.StripPrefix(prefix, a.handler).ServeHTTP(w, r)
 	}
 }
 
