@@ -35,6 +35,7 @@ func TestVolumesWithoutModes(t *testing.T) {
 		{unix.FUSE_SUPER_MAGIC, unix.Mkdev(8, 1), 0o755, false},
 		{unix.FUSE_SUPER_MAGIC, unix.Mkdev(0, 50), 0o755, true},
 		{unix.V9FS_MAGIC, unix.Mkdev(0, 50), 0o777, false},
+		{unix.V9FS_MAGIC, unix.Mkdev(0, 50), 0o555, false},
 	} {
 		if got := volumeHasModes(c.kind, c.device, c.mode); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
