@@ -83,6 +83,7 @@ type Share struct {
 	Public  bool      `json:"public,omitempty"`   // the CID is advertised, and served to any peer
 	Legacy  bool      `json:"legacy,omitempty"`   // a legacy ticket exists, so any peer with the CID is served
 	InPlace bool      `json:"in_place,omitempty"` // see Client.InPlace
+	Paused  bool      `json:"paused,omitempty"`   // a ticket is paused: see Client.ResumeShare
 	Live    string    `json:"live,omitempty"`     // see ShareOptions; a list then has the share's key as Cid
 	Version string    `json:"version,omitempty"`  // the newest root of a live share
 
@@ -158,16 +159,6 @@ func (c *Client) FirstShares(ctx context.Context, limit int) (list []Share, more
 	return list, more + rest.More, err
 }
 
-// Unshare withdraws all tickets of a share.
-func (c *Client) Unshare(ctx context.Context, ref string) (Pin, error) {
-	return post[Pin](ctx, c, "shares/rm", url.Values{"ref": {ref}})
-}
-
-// Withdraw withdraws one ticket, given by its text or ID, and returns the root of its share.
-func (c *Client) Withdraw(ctx context.Context, ticket string) (Pin, error) {
-	return post[Pin](ctx, c, "tickets/withdraw", url.Values{"ticket": {ticket}})
-}
-
 // Ticket returns the newest ticket of a share.
 func (c *Client) Ticket(ctx context.Context, ref string) (Ticket, error) {
 	return get[Ticket](ctx, c, "shares/ticket", url.Values{"ref": {ref}})
@@ -191,7 +182,7 @@ func (s *server) addRoutes(ctx context.Context, r *request, portMapping bool) (a
 
 func shareOf(s node.Share) Share {
 	x := Share{Cid: s.Cid.String(), Name: s.Name, Size: s.Size, Folder: s.Folder, Created: s.Created, Expires: s.Expires,
-		Public: s.Public, Legacy: s.Legacy, InPlace: s.InPlace, Live: s.Live}
+		Public: s.Public, Legacy: s.Legacy, InPlace: s.InPlace, Paused: s.Paused, Live: s.Live}
 	if s.Version.Defined() {
 		x.Version = s.Version.String()
 	}
@@ -298,15 +289,6 @@ func (s *server) sendShare(ctx context.Context, out *stream, x node.Share) error
 	hasHost := slices.ContainsFunc(item.Receivers, func(r Receiver) bool { return r.WebHost }) // it stops serving when this node leaves
 	item.Out = s.node.IsOut(content) && !hasHost
 	return out.item(item)
-}
-
-func (s *server) unshare(ctx context.Context, _ *request, root cid.Cid) (any, error) {
-	return Pin{Cid: root.String()}, s.node.Unshare(ctx, root)
-}
-
-func (s *server) withdraw(ctx context.Context, r *request) (any, error) {
-	root, err := s.node.Withdraw(ctx, r.text("ticket"))
-	return Pin{Cid: root.String()}, err
 }
 
 // ticket returns a share's newest ticket, with the node's current addresses.

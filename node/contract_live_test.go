@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -15,6 +17,7 @@ func liveMethods() []method {
 		{"node.Node.PinNewest", varies | takesZero, func(f *fixture) []any { return []any{live(f), "name", func(node.PinProgress) {}} }},
 		{"node.Node.ResumeShare", 0, func(f *fixture) []any { return []any{f.share} }},
 		{"node.Node.ResumeTicket", varies, func(f *fixture) []any { return []any{live(f)} }},
+		{"node.Node.TellReceivers", takesZero, func(f *fixture) []any { return []any{[]cid.Cid{f.share}} }},
 		{"node.Node.UnpinNewest", varies, func(f *fixture) []any { return []any{must.Get(f.n.PinNewest(f.t.Context(), live(f), "", nil)).Follows} }},
 	}
 }

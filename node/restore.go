@@ -86,7 +86,7 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	receive := func(ctx context.Context, state ds.Read) error {
 		saved, err := weblink.Read(ctx, state)
 		webLinks = append(webLinks, saved...)
-		return cmp.Or(n.holders.Restore(ctx, state), err)
+		return cmp.Or(n.holders.Restore(ctx, state), n.receivers.Restore(ctx, state), err)
 	}
 
 	target := backup.Target{Dir: n.dir, State: n.state, Collector: n.collector, Labels: n.access, Pins: n.pins, Docs: docs, Names: n.names,

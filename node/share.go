@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
+	"github.com/p2pnode/p2pnode/node/internal/access/receivers"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -33,6 +34,7 @@ type sharing struct {
 	peerBlocks *access.Served // nil when offline
 	shares     *share.Set
 	holders    *holders.Holders
+	receivers  *receivers.Book
 	outdating  *outdating // shared with the views of Public
 	routing
 }
@@ -89,9 +91,13 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		return err
 	}
 
-	// The holders and the shares need each other. The holders open first, and reach the shares through a function.
+	// The holders, the receivers and the shares need each other. The shares open last, and are reached through functions.
+	fate := func(ctx context.Context, root cid.Cid, id string) (bool, time.Time, error) {
+		return n.shares.Fate(ctx, root, id)
+	}
+	n.receivers = receivers.New(receivers.Options{State: n.state, Fate: fate, Logger: n.log})
 	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.files.Known(), Blocks: n.access, Life: n.life, Logger: n.log,
-		IsLeaf: n.files.IsLeaf, Denies: n.denylists.Denies, Keeps: n.keeps,
+		IsLeaf: n.files.IsLeaf, Denies: n.denylists.Denies, Keeps: n.keeps, Admitted: n.receivers.Note,
 		Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
 	if err != nil {
 		return err
@@ -103,6 +109,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		Upgrade:   n.upgrade,
 		Protect:   n.access.Protect,
 		Changed:   n.holders.Issued,
+		Ended:     n.receivers.Review,
 		Unprovide: func(ctx context.Context, keys ...cid.Cid) error { return n.provider.Unprovide(ctx, keys...) },
 		Remove:    n.removeShared,
 		Logger:    n.log,
@@ -120,6 +127,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 
 	n.background("keyring", func(context.Context) error { n.holders.Load(); return nil })
 	n.background("shares", n.shares.Run)
+	n.background("receivers", func(ctx context.Context) error { return n.receivers.Run(ctx, n.lineToReceivers()) })
 	n.background("access", n.access.Run)
 	n.outdating = &outdating{published: make(chan struct{}, 1)}
 	n.background("old versions", n.runOutdating)
@@ -219,7 +227,7 @@ func (n adapterAPI) FirstShares(ctx context.Context, limit int) (list []Share, m
 }
 
 // Unshare permanently withdraws all tickets of a share, and removes its blocks unless they are needed otherwise. The
-// error is ErrNotShared if there is no such share.
+// receivers are told in the background: see [Node.TellReceivers]. The error is ErrNotShared if there is no such share.
 func (n *Node) Unshare(ctx context.Context, root cid.Cid) error {
 	return n.do(ctx, "unshare "+root.String(), func(ctx context.Context) error { return n.shares.Unshare(ctx, root) })
 }

@@ -184,6 +184,8 @@ func (p *Publisher) catchUp(ctx context.Context) error {
 	case p.o.Ticket != "" && s.Cid != keyOf(p.o.Ticket):
 		_ = os.Remove(p.indexFile) // a new share replaces it
 		return ErrEnded
+	case s.Paused:
+		return fmt.Errorf("share %s: %w", p.o.Add.Share.Live, ticket.ErrPaused)
 	case s.Version != "" && (p.last == nil || p.last.Cid != s.Version):
 		if err := p.resolve(); err != nil { // the index is valid for one path
 			return err

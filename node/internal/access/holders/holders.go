@@ -40,6 +40,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
+	"github.com/p2pnode/p2pnode/node/internal/access/receivers"
 	"github.com/p2pnode/p2pnode/node/internal/access/reqresp"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 	"github.com/p2pnode/p2pnode/node/internal/outage"
@@ -59,6 +60,9 @@ type Options struct {
 	Keeps  func(context.Context, cid.Cid) bool // reports whether a root is pinned, or an unfinished download
 	Life   *lifetime.Lifetime                  // ends all work in the background, and waits for it
 	Logger *slog.Logger
+
+	// Admitted gets each peer that proves an issued ticket. It must not block.
+	Admitted func(host.Host, receivers.Receiver)
 }
 
 // Router is the DHT.

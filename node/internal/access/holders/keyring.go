@@ -218,13 +218,9 @@ func (h *Holders) replace(s share.Share) (internet bool) {
 	}
 	for _, t := range before {
 		internet = internet || t.Internet
-		if h.ring.byScope[t.scope] != nil {
-			continue
+		if h.ring.byScope[t.scope] == nil {
+			h.dropGrants(t.scope)
 		}
-		if t.ended() == nil {
-			h.announceWithdrawal(t)
-		}
-		h.dropGrants(t.scope)
 	}
 	if len(s.Tickets) == 0 {
 		h.sharing.remove(blocks)

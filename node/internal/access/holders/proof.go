@@ -64,6 +64,10 @@ func (t *heldTicket) tag(r role, from, to peer.ID) []byte {
 	return mac.Sum(nil)
 }
 
+func (t *heldTicket) request(r role, from, to peer.ID) []byte {
+	return append([]byte{t.hint()}, t.tag(r, from, to)...)
+}
+
 // prove exchanges proofs with a connected peer. The error is ticket.ErrWithdrawn if the peer is the issuer and its
 // proof fails, and ticket.ErrPaused if the issuer says so.
 //
@@ -102,7 +106,10 @@ type runningProof struct {
 
 func (h *Holders) exchangeProofs(ctx context.Context, p peer.ID, t *heldTicket) error {
 	var answer []byte
-	err := redial.Across(ctx, h.net.Host, p, func() (err error) { answer, err = h.ask(ctx, p, t, initiator); return err })
+	err := redial.Across(ctx, h.net.Host, p, func() (err error) {
+		answer, err = h.proofs.Ask(ctx, h.net.Host, p, protocolID, t.request(initiator, h.net.Host.ID(), p))
+		return err
+	})
 	paused := errors.Is(err, io.ErrUnexpectedEOF) && len(answer) >= pausedSize &&
 		hmac.Equal(answer[:pausedSize], t.tag(pauser, h.net.Host.ID(), p)[:pausedSize])
 	if p == t.Peer.ID && ctx.Err() == nil {
@@ -115,7 +122,7 @@ func (h *Holders) exchangeProofs(ctx context.Context, p peer.ID, t *heldTicket) 
 	case err != nil:
 		return fmt.Errorf("prove ticket to %s: %w", p, err)
 	case hmac.Equal(answer, t.tag(responder, h.net.Host.ID(), p)):
-		h.grant(ctx, p, t)
+		h.admit(ctx, p, t)
 		return nil
 	case p == t.Peer.ID:
 		h.markWithdrawn(ctx, t.scope)
@@ -123,11 +130,6 @@ func (h *Holders) exchangeProofs(ctx context.Context, p peer.ID, t *heldTicket) 
 	}
 	h.revoke(p, t)
 	return fmt.Errorf("%w, and peer %s has proven none", access.ErrPrivate, p)
-}
-
-func (h *Holders) ask(ctx context.Context, p peer.ID, t *heldTicket, as role) ([]byte, error) {
-	request := append([]byte{t.hint()}, t.tag(as, h.net.Host.ID(), p)...)
-	return h.proofs.Ask(ctx, h.net.Host, p, protocolID, request)
 }
 
 func (h *Holders) respond(ctx context.Context, s network.Stream, request []byte) []byte {
@@ -139,7 +141,7 @@ func (h *Holders) respond(ctx context.Context, s network.Stream, request []byte)
 		case proves && t.isPaused():
 			return t.tag(pauser, p, self)[:pausedSize]
 		case proves && h.stillValid(ctx, t):
-			h.grant(ctx, p, t)
+			h.admit(ctx, p, t)
 			answer = t.tag(responder, p, self)
 		case p == t.Peer.ID && hmac.Equal(request[1:], t.tag(withdrawer, p, self)):
 			h.markWithdrawn(ctx, t.scope)

@@ -5,13 +5,17 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/access"
+	"github.com/p2pnode/p2pnode/node/internal/access/receivers"
 )
 
-// Only the issuer knows of a withdrawal. It notifies the receivers that are connected; the others ask it before they
+// Only the issuer knows of a withdrawal. It tells the receivers that it knows (package receivers). All ask it before they
 // fetch or serve, and go on without an answer, so that a swarm outlives its issuer.
 const (
 	// issuerWait is how long a receiver waits for the issuer's answer before it deals with other holders.
@@ -77,14 +81,20 @@ func (h *Holders) reinstated(ctx context.Context, t *heldTicket) bool {
 	return redial.Connect(ctx, h.net.Host, t.Peer) == nil && h.prove(ctx, t.Peer.ID, t) == nil
 }
 
-// announceWithdrawal notifies the peers that have proven a ticket of this node. It is called with mu held.
-func (h *Holders) announceWithdrawal(t *heldTicket) {
-	for p, proven := range h.grants {
-		if _, ok := proven[t.scope]; ok {
-			delete(proven, t.scope)
-			h.spawn(func(ctx context.Context) { _, _ = h.ask(ctx, p, t, withdrawer) }) // its next proof fails anyway
-		}
+// admit grants a ticket to a peer that has proven it. The receiver of one of this node's is remembered first, so that
+// none is served and then left out of a withdrawal.
+func (h *Holders) admit(ctx context.Context, p peer.ID, t *heldTicket) {
+	if t.issued {
+		h.o.Admitted(h.net.Host, receivers.Receiver{Root: t.Root, Ticket: t.Secret.ID(), Expires: t.Expires, Peer: p,
+			Outsider: h.isOutsider(p), Notice: t.request(withdrawer, h.net.Host.ID(), p)})
 	}
+	h.grant(ctx, p, t)
+}
+
+// SendNotice implements receivers.Line.Send, on any host that has this node's key.
+func (h *Holders) SendNotice(ctx context.Context, from host.Host, to peer.ID, notice []byte) error {
+	_, err := h.proofs.Ask(ctx, from, to, protocolID, notice)
+	return err
 }
 
 // markWithdrawn ends a ticket whose issuer has failed the proof or announced a withdrawal. Its fetches fail, and its

@@ -1,7 +1,6 @@
 package share
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -30,24 +29,22 @@ func (s *Set) asRestored(ctx context.Context, x Share) Share {
 
 // Resume ends the pause of all tickets of a share, and returns the share.
 func (s *Set) Resume(ctx context.Context, root cid.Cid) (Share, error) {
-	s.changing.Lock()
-	defer s.changing.Unlock()
 	return s.resume(ctx, root, func(Ticket) bool { return true })
 }
 
 // ResumeTicket ends the pause of the ticket with an ID, and returns its share.
 func (s *Set) ResumeTicket(ctx context.Context, id string) (Share, error) {
-	s.changing.Lock()
-	defer s.changing.Unlock()
-	root, err := s.rootOf(ctx, id)
-	if !root.Defined() {
-		return Share{}, cmp.Or(err, ctx.Err(), ErrNotShared)
+	root, err := s.RootOf(ctx, id)
+	if err != nil {
+		return Share{}, err
 	}
 	return s.resume(ctx, root, func(t Ticket) bool { return t.Secret.ID() == id })
 }
 
-// resume is called with changing held. The error is ErrNotShared if no chosen ticket is valid.
+// resume fails with ErrNotShared if no chosen ticket is valid.
 func (s *Set) resume(ctx context.Context, root cid.Cid, chosen func(Ticket) bool) (Share, error) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
 	old, err := s.stored(ctx, root)
 	if err != nil {
 		return Share{}, err

@@ -56,6 +56,8 @@ type Options struct {
 	RecordLive func(context.Context) error
 	// Changed gets a share whenever its tickets or its head change. An ended share has none. It must not block.
 	Changed func(Share)
+	// Ended gets the root of a share after some of its tickets were withdrawn or have expired. It must not block.
+	Ended func(root cid.Cid)
 	// Unprovide ends the provider records of tickets.
 	Unprovide func(ctx context.Context, keys ...cid.Cid) error
 	// Remove deletes the blocks of an ended share, unless something else needs them. It also gets the key of a live share.

@@ -40,7 +40,7 @@ func openIndexed(t *testing.T, state ds.Batching, indexes *derived.DB) repo {
 		state = dssync.MutexWrap(ds.NewMapDatastore())
 	}
 	r := repo{t: t, state: state, root: cid.MustParse(rootText), removed: make(chan cid.Cid, 8)}
-	set, err := share.Open(t.Context(), share.Options{State: state, Indexes: indexes, Changed: func(share.Share) {}, Logger: slog.Default(),
+	set, err := share.Open(t.Context(), share.Options{State: state, Indexes: indexes, Changed: func(share.Share) {}, Ended: func(cid.Cid) {}, Logger: slog.Default(),
 		Protect:   func(context.Context, cid.Cid) error { return nil },
 		Unprovide: func(context.Context, ...cid.Cid) error { return nil },
 		Remove:    func(_ context.Context, c cid.Cid) error { r.removed <- c; return nil }})

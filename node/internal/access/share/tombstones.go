@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"time"
 
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
@@ -72,6 +73,19 @@ func (t *tombstones) recall(ctx context.Context, ids ...string) error {
 		}
 	}
 	return nil
+}
+
+// since returns when a ticket was withdrawn, or zero.
+func (t *tombstones) since(ctx context.Context, id string) (time.Time, error) {
+	value, err := t.state.Get(ctx, tombstoneKey(id))
+	if errors.Is(err, ds.ErrNotFound) {
+		return time.Time{}, nil
+	}
+	if err != nil {
+		return time.Time{}, fmt.Errorf("read withdrawn tickets: %w", err)
+	}
+	at, _ := strconv.ParseInt(string(value), 10, 64) // an illegible one is the oldest
+	return time.Unix(at, 0), nil
 }
 
 // add writes tombstones, and returns how many were new.

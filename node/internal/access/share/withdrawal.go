@@ -3,6 +3,7 @@ package share
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -12,13 +13,35 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 )
 
-// Withdraw ends the ticket with an ID, and returns its root. The last ticket takes the share with it.
-func (s *Set) Withdraw(ctx context.Context, id string) (cid.Cid, error) {
+// RootOf returns the root of the share that has the ticket with an ID, or ErrNotShared.
+func (s *Set) RootOf(ctx context.Context, id string) (cid.Cid, error) {
 	s.changing.Lock()
+	defer s.changing.Unlock()
 	root, err := s.rootOf(ctx, id)
-	s.changing.Unlock()
 	if !root.Defined() {
 		return cid.Undef, cmp.Or(err, ctx.Err(), ErrNotShared)
+	}
+	return root, nil
+}
+
+// Fate reports whether the ticket with an ID is valid, which a paused one is, and else when it was withdrawn. That is zero if
+// it has expired or is unknown.
+func (s *Set) Fate(ctx context.Context, root cid.Cid, id string) (valid bool, withdrawn time.Time, _ error) {
+	x, err := s.Get(ctx, root)
+	if err != nil && !errors.Is(err, ErrNotShared) {
+		return false, time.Time{}, err
+	}
+
+	// The tombstone is read last, since a withdrawal writes it first.
+	withdrawn, err = s.withdrawn.since(ctx, id)
+	return err == nil && withdrawn.IsZero() && slices.Contains(x.ticketIDs(), id), withdrawn, err
+}
+
+// Withdraw ends the ticket with an ID, and returns its root. The last ticket takes the share with it.
+func (s *Set) Withdraw(ctx context.Context, id string) (cid.Cid, error) {
+	root, err := s.RootOf(ctx, id)
+	if err != nil {
+		return cid.Undef, err
 	}
 	return root, s.end(ctx, root, func(t Ticket) bool { return t.Secret.ID() == id })
 }
@@ -82,6 +105,7 @@ func (s *Set) removeTickets(ctx context.Context, root cid.Cid, chosen func(Ticke
 	}
 	after = s.withValidTickets(before)
 	s.o.Changed(after)
+	s.o.Ended(root)
 	return before, after, s.write(ctx, before, after)
 }
 

@@ -182,7 +182,11 @@ func (a *Env) NoteShares(ctx context.Context, b *Backend, state string) {
 	}
 	var names []string
 	for _, s := range first {
-		names = append(names, ShareName(s))
+		name := ShareName(s)
+		if s.Paused {
+			name += " (paused)"
+		}
+		names = append(names, name)
 	}
 	if more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))

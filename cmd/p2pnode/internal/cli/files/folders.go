@@ -83,6 +83,9 @@ func (a *app) resumeFolder(ctx context.Context, list folders.List, f folders.Fol
 		return err
 	}
 	a.Note("resumed %s", f.Path)
+	if f.Publish != nil {
+		a.warnOfPausedTicket(ctx, f.Path)
+	}
 	if f.Follow != nil && f.Follow.Exec != "" {
 		a.Warn("after each version it runs: %s", f.Follow.Exec)
 	}

@@ -98,18 +98,18 @@ func linkKey(text string) string {
 	return key
 }
 
-// withdrawLink ends the ticket of a link, which may have any of its present or past addresses.
-func (a *app) withdrawLink(ctx context.Context, b *env.Backend, key string) error {
+// ticketOfLink returns the ID of the ticket of a link, which may have any of its present or past addresses.
+func ticketOfLink(ctx context.Context, b *env.Backend, key string) (string, error) {
 	links, err := b.Links(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
 	for _, l := range links {
 		if linkKey(l.URL) == key {
-			return a.withdraw(ctx, b, l.Ticket)
+			return l.Ticket, nil
 		}
 	}
-	return fmt.Errorf("withdraw web link: %w", node.ErrNotShared)
+	return "", fmt.Errorf("withdraw web link: %w", node.ErrNotShared)
 }
 
 // linkLines returns the fields with which shares ls shows a link.

@@ -22,7 +22,8 @@ func sharesCommand(a *app) *cobra.Command {
 		Short: "List shares, their tickets, web links and downloaders",
 		Long: "List shares. Each share is followed by its tickets, if it has several, its web links and its\n" +
 			"downloaders. A share marked legacy or public is served to any peer that knows its CID. A live\n" +
-			"share is listed by its key, followed by the CID of its newest version.",
+			"share is listed by its key, followed by the CID of its newest version. The tickets of a share\n" +
+			"marked paused were restored, and work only after \"p2pnode shares resume\".",
 		Args:        cobra.NoArgs,
 		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
@@ -30,52 +31,21 @@ func sharesCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return env.PrintEach(a.Env, b.Shares(ctx), func(s control.Share) error {
+			paused := 0
+			err = env.PrintEach(a.Env, b.Shares(ctx), func(s control.Share) error {
+				if s.Paused {
+					paused++
+				}
 				own := slices.DeleteFunc(slices.Clone(links), func(l control.Link) bool { return l.Cid != s.Cid })
 				return a.printShare(ctx, b, s, own)
 			})
+			if paused > 0 {
+				a.Note("a restore has paused tickets of %s; to make one work: p2pnode shares resume NAME; to end it: p2pnode shares rm NAME", env.Count(paused, "share"))
+			}
+			return err
 		}),
 	}
-	return env.Group("shares", "List shares and withdraw tickets", ls, sharesRmCommand(a))
-}
-
-func sharesRmCommand(a *app) *cobra.Command {
-	var all bool
-	cmd := &cobra.Command{
-		Use:   "rm NAME|CID|TICKET|LINK… | --all",
-		Short: "Withdraw one ticket, or all tickets of a name or CID",
-		Long: "Withdraw tickets permanently. TICKET is a ticket, its ID from \"p2pnode shares ls\", or - to read\n" +
-			"tickets from standard input. Withdrawing the last ticket removes the content from this node,\n" +
-			"unless it is pinned. Receivers keep their copies. A web LINK is withdrawn together with its ticket.",
-		Args:        cobra.ArbitraryArgs,
-		Annotations: env.Writes(),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if all == (len(args) > 0) || slices.Contains(args, "") {
-				return env.Usage("shares rm: specify either names, CIDs and tickets, or --all")
-			}
-			ctx := cmd.Context()
-			refs, err := a.shareRefs(env.JoinTicket(args))
-			if err != nil {
-				return err
-			}
-			return a.With(ctx, func(b *env.Backend) error {
-				if all {
-					for s, err := range b.Shares(ctx) {
-						if err != nil {
-							return err
-						}
-						refs = append(refs, s.Cid)
-					}
-				}
-				if err := a.Each(ctx, refs, func(ref string) error { return a.withdraw(ctx, b, ref) }); err != nil {
-					return err
-				}
-				return a.End()
-			})
-		},
-	}
-	cmd.Flags().BoolVar(&all, "all", false, "withdraw every ticket of every share")
-	return cmd
+	return env.Group("shares", "List shares, and withdraw or resume tickets", ls, sharesRmCommand(a), sharesResumeCommand(a))
 }
 
 func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, links []control.Link) error {
@@ -89,7 +59,7 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, l
 		Links []control.Link     `json:"links,omitempty"`
 	}{s, files, links}
 
-	fields := slices.Concat([]string{s.Cid, s.Name}, terms(s.Expires, s.Public, s.Legacy), placeField(files))
+	fields := slices.Concat([]string{s.Cid, s.Name}, terms(s.Expires, s.Public, s.Legacy, s.Paused), placeField(files))
 	if len(links) > 0 {
 		fields = append(fields, "web")
 	}
@@ -104,7 +74,7 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, l
 	var lines [][]string
 	for _, t := range s.Tickets {
 		if len(s.Tickets) > 1 {
-			lines = append(lines, append([]string{" ", "ticket", t.ID, "from " + t.Created.Local().Format(time.DateTime)}, terms(t.Expires, t.Public, t.Legacy)...))
+			lines = append(lines, append([]string{" ", "ticket", t.ID, "from " + t.Created.Local().Format(time.DateTime)}, terms(t.Expires, t.Public, t.Legacy, t.Paused)...))
 		}
 	}
 	for _, l := range links {
@@ -128,7 +98,7 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, l
 }
 
 // terms are the fields that set a share or ticket apart from a private one without an end.
-func terms(expires time.Time, public, legacy bool) (fields []string) {
+func terms(expires time.Time, public, legacy, paused bool) (fields []string) {
 	if !expires.IsZero() {
 		fields = append(fields, "until "+expires.Local().Format(time.DateTime))
 	}
@@ -137,6 +107,9 @@ func terms(expires time.Time, public, legacy bool) (fields []string) {
 	}
 	if legacy {
 		fields = append(fields, "legacy")
+	}
+	if paused {
+		fields = append(fields, "paused")
 	}
 	return fields
 }
@@ -162,32 +135,34 @@ func (a *app) shareRefs(args []string) (refs []string, err error) {
 	return refs, nil
 }
 
-// withdraw ends the ticket with an ID or link, all tickets of a CID, or failing that the tickets of a name.
-func (a *app) withdraw(ctx context.Context, b *env.Backend, ref string) error {
-	if key := linkKey(ref); key != "" {
-		return a.withdrawLink(ctx, b, key)
+// sharesWhere returns the CIDs of the chosen shares.
+func sharesWhere(ctx context.Context, b *env.Backend, chosen func(control.Share) bool) (cids []string, _ error) {
+	for s, err := range b.Shares(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if chosen(s) {
+			cids = append(cids, s.Cid)
+		}
 	}
-	end := b.Unshare
-	if ticket.IsID(ref) {
-		end = b.Withdraw
-	}
-	p, err := end(ctx, ref)
-	if e := control.Explain(err); e != nil && (e.Code == control.CodeUsage || e.Code == control.CodeNotFound) {
-		p, err = a.withdrawNamed(ctx, b, strings.TrimRight(ref, "/"))
-	}
-	if err != nil {
-		return err
-	}
-	return a.Item(p, p.Cid)
+	return cids, nil
 }
 
-// withdrawNamed ends the tickets that were issued under a name. They must be of one share, since there is no undo.
-func (a *app) withdrawNamed(ctx context.Context, b *env.Backend, name string) (p control.Pin, err error) {
-	var cids, others []string
+// mayBeName reports whether a call has failed because its argument is neither the CID of a share nor a ticket's ID.
+func mayBeName(err error) bool {
+	e := control.Explain(err)
+	return e != nil && (e.Code == control.CodeUsage || e.Code == control.CodeNotFound)
+}
+
+// ticketsNamed returns the IDs of the tickets that were issued under a name, and the names of their share's other tickets.
+// They must be of one share, since the verb has no undo.
+func ticketsNamed(ctx context.Context, b *env.Backend, verb, name string) (ids, otherNames []string, _ error) {
+	name = strings.TrimRight(name, "/")
+	var cids []string
 	var tickets []control.IssuedTicket
 	for s, err := range b.Shares(ctx) {
 		if err != nil {
-			return p, err
+			return nil, nil, err
 		}
 		if name != "" && slices.ContainsFunc(s.Tickets, func(t control.IssuedTicket) bool { return t.Name == name }) {
 			cids, tickets = append(cids, s.Cid), s.Tickets
@@ -195,20 +170,17 @@ func (a *app) withdrawNamed(ctx context.Context, b *env.Backend, name string) (p
 	}
 	switch {
 	case len(cids) == 0:
-		return p, fmt.Errorf("withdraw %s: %w", name, node.ErrNotShared)
+		return nil, nil, fmt.Errorf("%s %s: %w", verb, name, node.ErrNotShared)
 	case len(cids) > 1:
-		return p, env.Usage("withdraw %s: %d shares have that name; choose by CID: %s", name, len(cids), env.FirstFew(cids))
+		return nil, nil, env.Usage("%s %s: %d shares have that name; choose by CID: %s", verb, name, len(cids), env.FirstFew(cids))
 	}
 
 	for _, t := range tickets {
-		if t.Name != name {
-			others = append(others, env.Display(cmp.Or(t.Name, t.ID)))
-		} else if p, err = b.Withdraw(ctx, t.ID); err != nil {
-			return p, err
+		if t.Name == name {
+			ids = append(ids, t.ID)
+		} else {
+			otherNames = append(otherNames, env.Display(cmp.Or(t.Name, t.ID)))
 		}
 	}
-	if len(others) > 0 {
-		a.Note("the content is still shared as %s", env.FirstFew(others))
-	}
-	return p, nil
+	return ids, otherNames, nil
 }

@@ -1,0 +1,104 @@
+package receivers
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	dssync "github.com/ipfs/go-datastore/sync"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/test"
+	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
+
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+)
+
+// issuer is a Book whose tickets are valid unless they are in ended.
+type issuer struct {
+	*Book
+	host  host.Host
+	root  cid.Cid
+	ended map[string]time.Time
+}
+
+func newIssuer(t *testing.T) *issuer {
+	net := mocknet.New()
+	t.Cleanup(func() { _ = net.Close() })
+	i := &issuer{host: must.Get(net.GenPeer()), ended: make(map[string]time.Time),
+		root: cid.MustParse("bafkreifwe6xvptsdamveoqjifwozm7y3u3p4omb7fbifxkkemi6uhqxshq")}
+	i.Book = New(Options{State: dssync.MutexWrap(ds.NewMapDatastore()), Logger: slog.New(slog.DiscardHandler),
+		Fate: func(_ context.Context, _ cid.Cid, id string) (bool, time.Time, error) {
+			at, ended := i.ended[id]
+			return !ended, at, nil
+		}})
+	return i
+}
+
+func (i *issuer) note(t *testing.T, ticket string) peer.ID {
+	p := test.RandPeerIDFatal(t)
+	i.Note(i.host, Receiver{Root: i.root, Ticket: ticket, Peer: p})
+	return p
+}
+
+func TestOnlyRecentWithdrawalsAreOwed(t *testing.T) {
+	i := newIssuer(t)
+	for _, ticket := range []string{"valid", "expired", "withdrawn", "long ago"} {
+		i.note(t, ticket)
+	}
+	must.Succeed(t, i.save(t.Context(), i.host))
+	i.note(t, "withdrawn") // it counts before it is saved
+	i.ended = map[string]time.Time{"expired": {}, "withdrawn": time.Now(), "long ago": time.Now().Add(-owedTimeMax - time.Hour)}
+
+	untold := must.Get(i.Untold(t.Context(), []cid.Cid{i.root, i.root}))
+	if len(untold) != 2 || untold[0].Ticket != "withdrawn" || untold[1].Ticket != "withdrawn" {
+		t.Errorf("got %+v", untold)
+	}
+	if stored := must.Get(read(t.Context(), i.o.State, ds.NewKey(recordPrefix))); len(stored) != 2 {
+		t.Errorf("%d records are left, want the valid and the withdrawn one", len(stored))
+	}
+}
+
+func TestCrowdOfOneTicketDisplacesNoOtherReceiver(t *testing.T) {
+	i := newIssuer(t)
+	i.note(t, "quiet")
+	for range perTicketMax + 5 {
+		i.note(t, "crowded")
+	}
+	must.Succeed(t, i.save(t.Context(), i.host))
+	for ticket, want := range map[string]int{"quiet": 1, "crowded": perTicketMax} {
+		if got := must.Get(read(t.Context(), i.o.State, shareKey(i.root).ChildString(ticket))); len(got) != want {
+			t.Errorf("%s: %d receivers, want %d", ticket, len(got), want)
+		}
+	}
+}
+
+func TestOnlyAnAnswerSettlesANotice(t *testing.T) {
+	i := newIssuer(t)
+	away, mute := i.note(t, "a"), i.note(t, "a")
+	i.note(t, "a")
+	i.ended["a"] = time.Now()
+	failFor := func(chosen, p peer.ID) error {
+		if p == chosen {
+			return errors.New("no answer")
+		}
+		return nil
+	}
+	line := Line{Host: i.host,
+		Dial: func(_ context.Context, r Receiver) error { return failFor(away, r.Peer) },
+		Send: func(_ context.Context, _ host.Host, p peer.ID, _ []byte) error { return failFor(mute, p) }}
+
+	left := must.Get(i.Tell(t.Context(), line, nil))
+	for _, r := range left {
+		if r.Peer != away && r.Peer != mute {
+			t.Errorf("%s has answered, and is still owed", r.Peer)
+		}
+	}
+	if len(left) != 2 {
+		t.Errorf("%d are left, want 2", len(left))
+	}
+}
