@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/kubo"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // A daemon is a node in this process, with all its servers on one port.
@@ -25,12 +26,18 @@ type daemon struct {
 	client  *control.Client // it can lend files
 }
 
+// noURLs stands for the daemon's server of private addresses, which this package cannot import.
+type noURLs struct{}
+
+func (noURLs) Issue(context.Context, unixfs.Path, string) (string, error) { return "", nil }
+func (noURLs) Close() error                                               { return nil }
+
 func start(t *testing.T, o node.Options) *daemon {
 	o.Network, o.Listen, o.NoMDNS = "growth", []string{"/ip4/127.0.0.1/tcp/0"}, true
 	n, err := node.Open(t.Context(), o)
 	must.Succeed(t, err)
 	mux := http.NewServeMux()
-	api := control.New(n, control.Options{Stop: func() {}, Page: func() (string, error) { return "", nil },
+	api := control.New(n, control.Options{Stop: func() {}, Page: func() (string, error) { return "", nil }, URLs: noURLs{},
 		LocalLink: func(ctx context.Context, ticket string) (string, error) {
 			return adapter.Of(n).AddLocalLink(ctx, ticket, 1)
 		}})
