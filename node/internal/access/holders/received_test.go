@@ -32,7 +32,7 @@ func numbered(n int) ticket.Ticket {
 }
 
 // receiving returns the Holders of an offline node that has pinned one root.
-func receiving(t *testing.T, pinned cid.Cid) *Holders {
+func receiving(t testing.TB, pinned cid.Cid) *Holders {
 	state, store, life := dssync.MutexWrap(ds.NewMapDatastore()), blockstore.NewMem(), new(lifetime.Lifetime)
 	t.Cleanup(func() { life.Close(errors.New("closed")) })
 	blocks := must.Get(access.Open(t.Context(), access.Options{State: state, Known: store, Collector: retain.New(retain.Options{Store: store, State: state})}))
