@@ -26,7 +26,7 @@ const (
 )
 
 // downloads fetches content into the node's store, from where the browser saves it. A download pins nothing,
-// since a pin would publish it; its blocks are held until it leaves the list.
+// so that it takes no lasting room; its blocks are held until it leaves the list.
 type downloads struct {
 	node    *node.Node
 	running sync.WaitGroup
