@@ -97,7 +97,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 	}
 	n.receivers = receivers.New(receivers.Options{State: n.state, Fate: fate, Logger: n.log})
 	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.files.Known(), Blocks: n.access, Life: n.life, Logger: n.log,
-		IsLeaf: n.files.IsLeaf, Denies: n.denylists.Denies, Keeps: n.keeps, Admitted: n.receivers.Note,
+		IsLeaf: n.files.IsLeaf, Denies: n.denylists.Denies, Keeps: n.keeps, Admitted: n.receivers.Note, Refused: n.receivers.Refused,
 		Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
 	if err != nil {
 		return err

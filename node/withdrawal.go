@@ -135,14 +135,17 @@ func (n adapterAPI) TellReceiversOnce(ctx context.Context, shares []cid.Cid, o O
 		})
 
 		dial := func(ctx context.Context, r receivers.Receiver) error {
+			at := peer.AddrInfo{ID: r.Peer, Addrs: r.Addrs}
 			if o.NoMDNS || r.Outsider {
-				return redial.Connect(ctx, h, peer.AddrInfo{ID: r.Peer, Addrs: r.Addrs})
+				return redial.Connect(ctx, h, at)
 			}
-			defer time.AfterFunc(redial.Pause, discover).Stop()
-			err := redial.Connect(ctx, h, peer.AddrInfo{ID: r.Peer, Addrs: r.Addrs})
-			for err != nil && !isConnected(h, r.Peer) {
+			discovery.Go(func() { _ = redial.Connect(ctx, h, at) })
+			for began := time.Now(); !isConnected(h, r.Peer); {
+				if time.Since(began) > redial.Pause {
+					discover()
+				}
 				if !backoff.Sleep(ctx, discoveryPoll) {
-					return err
+					return ctx.Err()
 				}
 			}
 			return nil

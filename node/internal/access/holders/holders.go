@@ -63,6 +63,8 @@ type Options struct {
 
 	// Admitted gets each peer that proves an issued ticket. It must not block.
 	Admitted func(host.Host, receivers.Receiver)
+	// Refused gets each request for a proof that fits no valid ticket. It must not block.
+	Refused func(from peer.ID, request []byte)
 }
 
 // Router is the DHT.

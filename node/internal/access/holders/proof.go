@@ -134,8 +134,7 @@ func (h *Holders) exchangeProofs(ctx context.Context, p peer.ID, t *heldTicket) 
 
 func (h *Holders) respond(ctx context.Context, s network.Stream, request []byte) []byte {
 	p, self := s.Conn().RemotePeer(), h.net.Host.ID()
-	answer := make([]byte, sha256.Size)
-	rand.Read(answer) // it never fails
+	var answer []byte
 	for _, t := range lookup(h, func(r keyring) []*heldTicket { return slices.Clone(r.byHint[request[0]]) }) {
 		switch proves := hmac.Equal(request[1:], t.tag(initiator, p, self)); {
 		case proves && t.isPaused():
@@ -147,5 +146,12 @@ func (h *Holders) respond(ctx context.Context, s network.Stream, request []byte)
 			h.markWithdrawn(ctx, t.scope)
 		}
 	}
+	if answer != nil {
+		return answer
+	}
+
+	h.o.Refused(p, request)
+	answer = make([]byte, sha256.Size)
+	rand.Read(answer) // it never fails
 	return answer
 }

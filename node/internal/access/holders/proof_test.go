@@ -35,8 +35,8 @@ func issuing(t *testing.T, at host.Host) (*Holders, *heldTicket) {
 	s := share.Share{Cid: cid.MustParse("bafkreifwe6xvptsdamveoqjifwozm7y3u3p4omb7fbifxkkemi6uhqxshq"), Tickets: []share.Ticket{{Secret: ticket.Secret{1}}}}
 	private.Claim(t.Context(), access.Label{Origin: access.Added}, s.Cid)
 	h, err := Open(t.Context(), Options{State: state, Store: store, Blocks: private, Life: life, Logger: slog.Default(),
-		Admitted: func(host.Host, receivers.Receiver) {},
-		Shares:   func(context.Context) []share.Share { return []share.Share{s} }})
+		Admitted: func(host.Host, receivers.Receiver) {}, Refused: func(peer.ID, []byte) {},
+		Shares: func(context.Context) []share.Share { return []share.Share{s} }})
 	must.Succeed(t, err)
 	t.Cleanup(h.Attach(Network{Host: at}))
 	return h, newHeldTicket(s.Ticket(s.Newest()), time.Time{})

@@ -86,7 +86,7 @@ func (h *Holders) reinstated(ctx context.Context, t *heldTicket) bool {
 func (h *Holders) admit(ctx context.Context, p peer.ID, t *heldTicket) {
 	if t.issued {
 		h.o.Admitted(h.net.Host, receivers.Receiver{Root: t.Root, Ticket: t.Secret.ID(), Expires: t.Expires, Peer: p,
-			Outsider: h.isOutsider(p), Notice: t.request(withdrawer, h.net.Host.ID(), p)})
+			Outsider: h.isOutsider(p), Notice: t.request(withdrawer, h.net.Host.ID(), p), Proof: t.request(initiator, p, h.net.Host.ID())})
 	}
 	h.grant(ctx, p, t)
 }

@@ -62,6 +62,9 @@ type Receiver struct {
 	// Notice ends the ticket at Peer if Issuer sends it. It does not reveal the ticket.
 	Notice []byte  `json:"notice"`
 	Issuer peer.ID `json:"issuer"`
+	// Proof is the request by which Peer proves the ticket to Issuer, and Heard concerns it: see heard.go.
+	Proof []byte `json:"proof"`
+	Heard bool   `json:"heard,omitempty"`
 
 	withdrawn time.Time // set by owed
 }
@@ -113,12 +116,13 @@ type Book struct {
 	unsaved map[ds.Key]Receiver // noted, and not on disk yet
 	ended   map[cid.Cid]bool    // the shares that Run has to review; cid.Undef stands for all
 	debts   map[peer.ID]*debt   // of Run
+	heard   map[sign]bool
 }
 
 // New returns the book in a state. It reads nothing yet.
 func New(o Options) *Book {
 	return &Book{o: o, wake: make(chan struct{}, 1), unsaved: make(map[ds.Key]Receiver), ended: map[cid.Cid]bool{cid.Undef: true},
-		debts: make(map[peer.ID]*debt)}
+		debts: make(map[peer.ID]*debt), heard: make(map[sign]bool)}
 }
 
 // Note remembers a peer that has just proven a ticket to a host. It does not wait for the disk, which Run writes to.
@@ -259,7 +263,7 @@ func read(ctx context.Context, state ds.Read, below ds.Key) (list []Receiver, _ 
 	return list, nil
 }
 
-// owed returns the receivers of a share, or of all for cid.Undef, that have not been told of a withdrawal. It forgets those
+// owed returns the receivers of a share, or of all for cid.Undef, that have not answered their notice. It forgets those
 // that need no notice any more.
 func (b *Book) owed(ctx context.Context, root cid.Cid) (list []Receiver, _ error) {
 	below := ds.NewKey(recordPrefix)
@@ -304,7 +308,13 @@ func (b *Book) owed(ctx context.Context, root cid.Cid) (list []Receiver, _ error
 }
 
 // Untold returns the receivers of some shares, or of all if none is given, that have not been told of a withdrawal.
-func (b *Book) Untold(ctx context.Context, roots []cid.Cid) (list []Receiver, _ error) {
+func (b *Book) Untold(ctx context.Context, roots []cid.Cid) ([]Receiver, error) {
+	list, err := b.allOwed(ctx, roots)
+	return b.withoutHeard(ctx, list), err
+}
+
+// allOwed is owed for some shares, or for all if none is given.
+func (b *Book) allOwed(ctx context.Context, roots []cid.Cid) (list []Receiver, _ error) {
 	if len(roots) == 0 {
 		roots = []cid.Cid{cid.Undef}
 	}

@@ -102,3 +102,22 @@ func TestOnlyAnAnswerSettlesANotice(t *testing.T) {
 		t.Errorf("%d are left, want 2", len(left))
 	}
 }
+
+func TestRefusedReceiverIsOwedButNotReported(t *testing.T) {
+	i := newIssuer(t)
+	p := test.RandPeerIDFatal(t)
+	i.Note(i.host, Receiver{Root: i.root, Ticket: "a", Peer: p, Proof: []byte("of a")})
+	must.Succeed(t, i.save(t.Context(), i.host))
+	i.ended["a"] = time.Now()
+
+	i.Refused(p, []byte("of another ticket"))
+	if untold := must.Get(i.Untold(t.Context(), nil)); len(untold) != 1 {
+		t.Errorf("after another refusal: got %+v", untold)
+	}
+	i.Refused(p, []byte("of a"))
+	for _, b := range []*Book{i.Book, New(i.o)} {
+		if untold, owed := must.Get(b.Untold(t.Context(), nil)), must.Get(b.allOwed(t.Context(), nil)); len(untold) > 0 || len(owed) != 1 {
+			t.Errorf("%d are reported and %d owed, want 0 and 1", len(untold), len(owed))
+		}
+	}
+}

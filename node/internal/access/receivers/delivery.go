@@ -85,6 +85,8 @@ func (b *Book) deliver(ctx context.Context, l Line, notices []Receiver, dialTime
 		err = redial.Across(ctx, l.Host, r.Peer, func() error { return l.Send(ctx, l.Host, r.Peer, r.Notice) })
 		if err == nil {
 			told = append(told, r)
+		} else if hasHungUp(err) {
+			b.Refused(r.Peer, r.Proof)
 		}
 	}
 	if err != nil {
@@ -214,6 +216,14 @@ func (b *Book) part(ctx context.Context, l Line) {
 	}
 	b.mu.Unlock()
 	sends.Wait()
+
+	var left []Receiver
+	b.mu.Lock()
+	for _, d := range b.debts {
+		left = slices.AppendSeq(left, maps.Values(d.notices))
+	}
+	b.mu.Unlock()
+	b.withoutHeard(context.WithoutCancel(ctx), left)
 }
 
 // catchUp saves the noted receivers, and turns those of withdrawn tickets into debts.
@@ -227,7 +237,7 @@ func (b *Book) catchUp(ctx context.Context, h host.Host) error {
 	if len(roots) == 0 {
 		return saveErr
 	}
-	untold, err := b.Untold(ctx, roots)
+	untold, err := b.allOwed(ctx, roots)
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
