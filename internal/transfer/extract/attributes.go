@@ -13,21 +13,45 @@ import (
 // fillMode is the mode of a new folder until it is complete: no more open to others than its entry says.
 func fillMode(e *assemble.Entry) fs.FileMode { return cmp.Or(e.Mode, fs.ModePerm) | 0o700 }
 
-// modeOver returns the mode of a file whose older copy has the mode old. A mode that the user has chosen stays, except
-// that a recorded one can make the file private, and decides whether it is executable.
+// Bits of a mode.
+const (
+	executable  = 0o111
+	groupAccess = 0o070
+	otherAccess = 0o007
+	plainMode   = 0o666 // of a file without a recorded mode, before the umask
+)
+
+// lastMode returns the recorded mode with which a path was last delivered, which may be 0 for none.
+func (u *update) lastMode(at string) (mode fs.FileMode, known bool) {
+	if e := u.base.Index.entries[at]; e != nil {
+		return e.Mode, true
+	}
+	d, known := u.history.deliveryAt(at)
+	return d.Mode, known
+}
+
+// modeOver returns the mode of a file whose older copy has the mode old. A mirror takes the publisher's. Otherwise a mode
+// that the user has chosen stays, except that a recorded one can make the file private, and decides whether it is executable.
 func (u *update) modeOver(s Step, old fs.FileMode) fs.FileMode {
-	const executable, others = 0o111, 0o077
-	last, known := u.history.deliveryAt(s.At)
-	asDelivered := known && (cmp.Or(last.Mode, 0o666)&^u.umask^old)&outdir.KeptModes == 0
+	last, known := u.lastMode(s.At)
+	asDelivered := known && (cmp.Or(last, plainMode)&^u.umask^old)&outdir.KeptModes == 0
+	isMirror := u.o.Existing == shelve
 	switch {
-	case s.Mode == 0, known && s.Mode == last.Mode: // the sender asks for no change
-		return old
-	case asDelivered, u.o.Existing == shelve:
+	case isMirror && s.Mode != 0:
 		return s.Mode &^ u.umask
-	case s.Mode&others == 0:
-		old &^= others
+	case known && s.Mode == last, s.Mode == 0 && !asDelivered: // the sender asks for no change
+		return old
+	case s.Mode == 0 && !isMirror: // the sender may only have moved to a volume without modes, which opens no file
+		return old &^ executable
+	case asDelivered:
+		return cmp.Or(s.Mode, plainMode) &^ u.umask
 	}
 
+	for _, access := range []fs.FileMode{groupAccess, otherAccess} {
+		if s.Mode&access == 0 {
+			old &^= access
+		}
+	}
 	if s.Mode&executable == 0 {
 		return old &^ executable
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -156,7 +157,7 @@ func (u *update) state(s Step) (state, error) {
 func (u *update) isCurrent(s Step, p outdir.Place, info fs.FileInfo) bool {
 	if !s.isFile() {
 		target, err := p.Readlink(p.Name)
-		return err == nil && target == string(s.Target)
+		return err == nil && filepath.ToSlash(target) == string(s.Target)
 	}
 
 	// A file that was compared while the entry was received must still have the same size and time.

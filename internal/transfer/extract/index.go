@@ -2,6 +2,7 @@ package extract
 
 import (
 	"cmp"
+	"io/fs"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -12,8 +13,9 @@ type Indexed struct {
 	Cid      string // in binary; "" if the disk may differ, here or below
 	TreePath string // if the name on disk is a substitute
 	Type     unixfs.Type
-	Version  Version // without a path. Changed is 0 until a scan has found the sum with settled times.
-	Private  bool    // see assemble.Entry
+	Version  Version     // without a path. Changed is 0 until a scan has found the sum with settled times.
+	Mode     fs.FileMode // that the publisher has recorded, or 0
+	Private  bool        // see assemble.Entry
 }
 
 // An Index is a read-only view of the entries that earlier revisions have written to a folder. The zero value has none.

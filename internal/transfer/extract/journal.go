@@ -78,7 +78,7 @@ func linkSum(target string) uint64 { return ^xxhash.Sum64String(target) }
 func Checksum(p outdir.Place, info fs.FileInfo, buf []byte) uint64 {
 	if !info.Mode().IsRegular() {
 		target, _ := p.Readlink(p.Name)
-		return linkSum(target)
+		return linkSum(filepath.ToSlash(target))
 	}
 	f, err := p.OpenRead()
 	if err != nil {

@@ -82,6 +82,16 @@ func straightened(link *assemble.Entry, folders map[string]bool) *assemble.Entry
 	return &straight
 }
 
+// needsFolderLink reports whether a link would have to be a directory link of Windows. Package os makes one only where its
+// target exists, which it does not in the stage, and a file link to a folder cannot be opened.
+func needsFolderLink(link *assemble.Entry, folders func() map[string]bool) bool {
+	if runtime.GOOS != "windows" {
+		return false
+	}
+	to := path.Join(path.Dir(string(link.Path)), string(link.Target))
+	return to == "." || folders()[to]
+}
+
 // dropEscaping removes the steps that would make a link to outside the target through a link that the folder has already.
 func (u *update) dropEscaping(steps []Step, notes *Result) []Step {
 	makesLink := func(s Step) bool { return s.Type == unixfs.TypeSymlink && s.writes() }

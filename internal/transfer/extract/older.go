@@ -94,9 +94,12 @@ func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int
 		}
 	}
 
-	// If the sender has recorded a mode or a time for the root, it has probably done so for every entry.
+	// If the sender has recorded a mode or a time for the root, it has probably done so for every entry. The history
+	// knows better.
 	mode, mtime := fs.FileMode(0), time.Time{}
-	if a.root.Mode != 0 {
+	if d, known := a.history.deliveryAt(at); known {
+		mode = d.Mode
+	} else if a.root.Mode != 0 {
 		mode = info.Mode().Perm()
 	}
 	if a.root.Time != nil {

@@ -139,7 +139,7 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		case !staysInside(treePath, string(s.Target)):
 			notes.skipOutside(s.At)
 			s.At = ""
-		case d.volume(s.At).NoLinks():
+		case d.volume(s.At).NoLinks(), needsFolderLink(s.Entry, folders):
 			notes.Unlinked = append(notes.Unlinked, s.At)
 			s.At = ""
 			notes.Skipped++

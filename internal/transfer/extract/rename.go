@@ -76,6 +76,11 @@ func (w *writer) copyPart(s *Step, part, near outdir.Place) error {
 
 // move renames a complete file to its place, or beside it if a file of the user's is there by now.
 func (w *writer) move(s *Step, from, to outdir.Place) error {
+	if s.action == displace {
+		if err := w.displace(from, to); !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
 	if w.o.Existing == shelve {
 		return w.supplant(s, from, to)
 	}
@@ -97,6 +102,18 @@ func (w *writer) move(s *Step, from, to outdir.Place) error {
 	}
 	s.action = keep
 	return w.moveBeside(from, to, newTag, &w.done.Beside)
+}
+
+// displace renames from to its place, and first moves aside whatever is there. Its first attempt fails if from is on
+// another mount, so the older copy stays until commitPart has made a copy that can take its place at once.
+func (w *writer) displace(from, to outdir.Place) error {
+	if err := outdir.RenameNew(from, to); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err := w.moveBeside(to, to, oldTag, &w.done.Moved); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return outdir.RenameNew(from, to)
 }
 
 // swap replaces a file. Where the system can, the two change places, so that even a save in the last instant survives.

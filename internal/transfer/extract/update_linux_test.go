@@ -165,6 +165,12 @@ func TestMountBelowTheTarget(t *testing.T) {
 		}
 		d.abandon(out)
 		wantContent(t, out, tree)
+
+		must.Do(os.Chmod(mount+"/a", 0o600))
+		done := must.Get(d.run(t, texts("newer", "m/a"), out, Options{}))
+		if mode := must.Get(os.Stat(mount + "/a")).Mode(); mode != 0o600 || len(done.Moved) != 1 {
+			t.Errorf("the successor of the user's file has mode %v: %+v", mode, done)
+		}
 	})
 }
 
@@ -199,6 +205,9 @@ func TestRecordedModesOverOlderCopies(t *testing.T) {
 	defer syscall.Umask(syscall.Umask(0o022))
 	for _, c := range []struct{ first, users, second, want fs.FileMode }{
 		{first: 0, second: 0o755, want: 0o755},
+		{first: 0o755, second: 0, want: 0o644},
+		{first: 0o600, second: 0, want: 0o600},
+		{first: 0, users: 0o664, second: 0o640, want: 0o660},
 		{first: 0o600, second: 0o644, want: 0o644},
 		{first: 0o755, second: 0o644, want: 0o644},
 		{first: 0o755, users: 0o700, second: 0o755, want: 0o700},

@@ -188,7 +188,7 @@ func (w *writer) listPart(s *Step, part outdir.Place) error {
 	}
 	w.stage.listSenders(VersionOf(s.At, info, sum))
 
-	const others = 0o077
+	const others = groupAccess | otherAccess
 	s.exposed = s.isFile() && s.Mode != 0 && s.Mode&others == 0 && info.Mode()&others != 0 && s.action != chmod
 	return nil
 }
@@ -217,7 +217,7 @@ func (w *writer) inherit(at string) inheritance {
 // protect gives f the protection of the step's older copy, or else that of a new file in its folder.
 func (w *writer) protect(s *Step, f *os.File) error {
 	p := w.inherit(s.At).Protection
-	p.Mode &= cmp.Or(s.Mode&^w.umask, 0o666)
+	p.Mode &= cmp.Or(s.Mode&^w.umask, plainMode)
 	if s.action != create {
 		if to, old, err := w.target.Find(s.At); err == nil && old.Mode().IsRegular() {
 			p = outfile.ProtectionOf(to.Path(), old)
@@ -291,10 +291,8 @@ func (w *writer) commit(s *Step) error {
 			}
 		}
 		return to.Mkdir(to.Name, fillMode(s.Entry))
-	case s.action == displace && !outdir.RemoveFolder(to): // an empty folder is removed, and all else moves aside
-		if err := w.moveBeside(to, to, oldTag, &w.done.Moved); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
+	case s.action == displace:
+		outdir.RemoveFolder(to) // if it is an empty folder. All else moves aside in the last moment.
 	}
 	return w.commitPart(s, to)
 }

@@ -52,3 +52,19 @@ func TestMirrorStopsWhenItsFolderIsGone(t *testing.T) {
 	}
 	f.want("")
 }
+
+// A program may write a file privately, and open it afterwards. The publisher then records no mode.
+func TestMirrorDropsAModeWithItsPublisher(t *testing.T) {
+	f := newFollower(t)
+	f.sync(transfertest.TreeOf("plain=1"))
+	want := must.Get(os.Stat(filepath.Join(f.out, "plain"))).Mode()
+	f.layout.Mode = 0o700
+	f.sync(transfertest.TreeOf("same=1 changed=1"))
+	f.layout.Mode = 0
+	f.sync(transfertest.TreeOf("same=1 changed=2"))
+	for _, name := range []string{"same", "changed"} {
+		if got := must.Get(os.Stat(filepath.Join(f.out, name))).Mode(); got != want {
+			t.Errorf("%s has mode %v, want %v", name, got, want)
+		}
+	}
+}

@@ -109,7 +109,7 @@ func prepareGet(m machine) []string {
 	sender := m.startSender()
 	sender.WriteFiles("in/same.txt", "unchanged", "in/changed.txt", "second version", "in/sub/new.txt", "a new file")
 	m.WriteFiles("out/same.txt", "unchanged", "out/changed.txt", "first version", "out/own.txt", usersEdit)
-	return []string{"get", sender.Do("share", "-q", "in"), "-o", outFolder}
+	return []string{"get", "--replace", sender.Do("share", "-q", "in"), "-o", outFolder}
 }
 
 // prepareFollow brings a second version, which adds, replaces and deletes files, and meets an edit of the user.

@@ -171,7 +171,7 @@ func (v *versus) changed(ctx context.Context) error {
 		if err := peers[1].Connect(ctx, peers[0].Addr()); err != nil {
 			return err
 		}
-		if _, err := command(ctx, peers[1], []string{"get", external.LastLine(cid), "-o", older}); err != nil {
+		if _, err := command(ctx, peers[1], []string{"get", "--replace", external.LastLine(cid), "-o", older}); err != nil {
 			return err
 		}
 		moved, err := loopbackBytes(on)
