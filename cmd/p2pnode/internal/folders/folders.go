@@ -11,6 +11,7 @@ package folders
 import (
 	"crypto/sha256"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"fmt"
 
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
@@ -78,8 +79,7 @@ func (f Folder) Displaces(other Folder) bool {
 
 // Check refuses a folder that would not survive encoding as JSON.
 func (f Folder) Check() error {
-	var read Folder
-	if json.Unmarshal(f.encode(), &read) != nil || read.digest() != f.digest() {
+	if _, err := jsonv2.Marshal(f); err != nil { // version 1 replaces invalid bytes
 		return fmt.Errorf("remember %q: its path and flags must be UTF-8; rename it, or use a symbolic link", f.Path)
 	}
 	return nil
