@@ -14,9 +14,12 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	ds "github.com/ipfs/go-datastore"
+	dssync "github.com/ipfs/go-datastore/sync"
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
@@ -389,6 +392,33 @@ func TestPlainNeighbour(t *testing.T) {
 		must.Succeed(t, d.Provide(ctx, theirs.root))
 		c.pass(10 * time.Second)
 		must.Succeed(t, pinAll(t, ann, theirs.root))
+	})
+}
+
+// The records that a repo has published under their multihashes are due at once.
+func TestUpgradeRenewsRecordsBlinded(t *testing.T) {
+	inCafe(t, func(t *testing.T, c *cafe) {
+		hub, _ := c.enter(node.Options{})
+		o := node.Options{Store: blockstore.NewMem(), State: dssync.MutexWrap(ds.NewMapDatastore()), Offline: true}
+		maker := must.Get(node.Open(t.Context(), o))
+		root := addText(t, maker, "from before", node.AddOptions{})
+		must.Succeed(t, maker.Close())
+		for range 3 { // so that the record is not repeated for want of servers
+			c.enter(node.Options{})
+		}
+		earlier := must.Get(dht.New(c.spy(), dht.Options{Store: o.State, Bootstrap: []peer.AddrInfo{addrInfo(t, hub.Addrs()[0])}}))
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		must.Succeed(t, earlier.Run(ctx))
+
+		eve, overheard := c.enter(node.Options{})
+		o.Offline = false
+		ann, _ := c.enter(o)
+		c.pass(2 * time.Minute)
+		if done := ann.Stats().DHT.ProvidesDone; done != 1 || providers(t, eve, root) != 1 {
+			t.Errorf("%d records were renewed, or a new neighbour finds none", done)
+		}
+		wantUnheard(t, overheard, root)
 	})
 }
 
