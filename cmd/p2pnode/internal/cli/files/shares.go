@@ -84,8 +84,8 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, l
 		fields := []string{" ", r.Peer, fmt.Sprintf("%d %%", r.Percent())}
 		if r.WebHost {
 			fields = append(fields, "web host")
-		} else if r.Written {
-			fields = append(fields, "saved")
+		} else if r.Done() && !r.Written {
+			fields = append(fields, "unconfirmed")
 		}
 		lines = append(lines, fields)
 	}
