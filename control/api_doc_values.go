@@ -135,11 +135,11 @@ func update(ctx context.Context, d *replica.Doc, f func(*crdt.Tx) error) (Edited
 	return Edited{Commit: commitName(id)}, err
 }
 
-// A valueFunc returns the value that replaces another; nil deletes it.
-type valueFunc func(old *docvalue.Node, tag docvalue.Tag) (*docvalue.Node, error)
+// A valueFunc returns the value that replaces that of a target; nil deletes it.
+type valueFunc func(target docvalue.Target, tag docvalue.Tag) (*docvalue.Node, error)
 
 func constant(v *docvalue.Node) valueFunc {
-	return func(*docvalue.Node, docvalue.Tag) (*docvalue.Node, error) { return v, nil }
+	return func(docvalue.Target, docvalue.Tag) (*docvalue.Node, error) { return v, nil }
 }
 
 func targetOf(ctx context.Context, d *replica.Doc, tx *crdt.Tx, path []string) (docvalue.Target, error) {
@@ -152,13 +152,17 @@ func (s *server) setValue(ctx context.Context, d *replica.Doc, path []string, f 
 	if err != nil {
 		return Edited{}, err
 	}
-	tag, replaced := docvalue.TagOf(docs.Author()), ""
+	return setTarget(ctx, d, docs.Author(), path, f)
+}
+
+func setTarget(ctx context.Context, d *replica.Doc, author commit.Author, path []string, f valueFunc) (Edited, error) {
+	tag, replaced := docvalue.TagOf(author), ""
 	edited, err := update(ctx, d, func(tx *crdt.Tx) error {
 		target, err := targetOf(ctx, d, tx, path)
 		if err != nil {
 			return err
 		}
-		v, err := f(target.Value(), tag)
+		v, err := f(target, tag)
 		if err != nil {
 			return fmt.Errorf("set %s: %w", docvalue.Describe(path), err)
 		}
@@ -169,21 +173,27 @@ func (s *server) setValue(ctx context.Context, d *replica.Doc, path []string, f 
 	return edited, err
 }
 
-// docSet sets the JSON value at a path.
-func (s *server) docSet(ctx context.Context, r *request) (any, error) {
-	v, err := docvalue.ParseUntyped([]byte(r.text("value")))
+// untyped reads a value in the plain form, and the path at which it is set. Only an object may replace the root.
+func (p *params) untyped(data []byte) (valueFunc, []string) {
+	v, err := docvalue.ParseUntyped(data)
 	if err != nil {
-		r.refuse("value", err)
+		p.refuse("value", err)
 	}
 	var path []string
-	if !v.IsObject() || r.text("path") != "/" {
-		path = r.place()
+	if !v.IsObject() || p.text("path") != "/" {
+		path = p.place()
 	}
+	return func(t docvalue.Target, tag docvalue.Tag) (*docvalue.Node, error) { return v.Like(t.Value(), tag) }, path
+}
+
+// docSet sets the JSON value at a path.
+func (s *server) docSet(ctx context.Context, r *request) (any, error) {
+	value, path := r.untyped([]byte(r.text("value")))
 	d, err := s.openDoc(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	return s.setValue(ctx, d, path, v.Like)
+	return s.setValue(ctx, d, path, value)
 }
 
 func (s *server) docRemove(ctx context.Context, _ *request, d *replica.Doc, path []string) (any, error) {

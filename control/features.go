@@ -36,10 +36,14 @@ func features() []feature {
 		{name: "compact-now", route: "doc/compact", param: "now"},
 		{name: "doc-formats", route: "doc/delta", param: "formats"},
 		{name: featureLongValues, probe: "transfers"},
+		{name: featureSave},
 	}
 }
 
-const featureLongValues = "long-values"
+const (
+	featureLongValues = "long-values"
+	featureSave       = "doc-save"
+)
 
 // restartHint is the remedy for a daemon that is older than its client.
 const restartHint = "the running daemon is older than this command; restart its service, or run p2pnode stop and then p2pnode daemon"

@@ -162,15 +162,27 @@ func (n *Node) Overwrite(values []any) *Node {
 	return &Node{kind: commit.List, value: values, lineage: l}
 }
 
+// assignArray returns an array with the values of another. One that keeps its length is replaced by index. It becomes a
+// list for that, since two replacements of a packed element would both stay.
+func (n *Node) assignArray(want *Node, tag Tag) (*Node, error) {
+	switch {
+	case n.kind != commit.List || n.Len() != want.Len() || Equal(n, want):
+		return n.WithValues(want.Values()), nil
+	case n.Len() > ScalarItemsMax:
+		return n.Overwrite(want.Values()), nil
+	}
+	return NewScalarList(nil).Concat(n).withScalars(want, tag)
+}
+
 // withScalars returns a list that has the values of an array, and keeps as many of its items as it can.
 func (n *Node) withScalars(array *Node, tag Tag) (*Node, error) {
 	old, items := n.Elements(), array.Elements()
-	// The items of WithSlots have their indexes as IDs, and are paired by index instead of by content.
-	hasSlots := len(old) == len(items) && n.Get("0") != nil
+
+	// An array that keeps its length is paired by index instead of by content. So are the items of WithSlots.
+	if len(old) == len(items) && (n.arrayZero() != nil || n.Get("0") != nil) {
+		return n.WithSlots(items), nil
+	}
 	for i, j := range Match(old, items, "") {
-		if hasSlots {
-			j = i
-		}
 		if j >= 0 {
 			items[i].ID = old[j].ID
 		}

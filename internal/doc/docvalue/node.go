@@ -10,6 +10,7 @@
 //	convert.go     the part of such an edit that changes a value's kind; counter.go counts it once
 //	reproduce.go   gives a migration's new items the same IDs on every device
 //	target.go      the same for one path of the latest version
+//	revise.go      visits the texts that such an edit replaces
 //	op.go          the same difference as operations for apps; patch.go applies them
 //	attachment.go  gives attachments the keys that JSON omits; attachment_index.go finds them
 //	json.go        the JSON form of values and operations, for the control API

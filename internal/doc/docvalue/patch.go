@@ -94,7 +94,7 @@ func (n *Node) become(want *Node, tag Tag) (_ *Node, err error) {
 	case Counter:
 		return n.WithCount(want.value.(int64)), nil
 	case Array:
-		return n.WithValues(want.Values()), nil
+		return n.assignArray(want, tag)
 	case Object, Map:
 		result := n
 		for key := range n.All() {

@@ -28,7 +28,7 @@ func NewTarget(tx *crdt.Tx, path []string, view func(keys ...string) (any, bool,
 	}
 
 	// Descend without reading values, to the last key or to the first collection. At the last key, load only its value.
-	w := writer{tx: tx, keys: tx.Keys, replaces: true}
+	w := writer{tx: tx, keys: tx.Keys}
 	for ; len(path) > 0 && !w.takesAsID(path[0]); w, path = w.below(path[0]), path[1:] {
 		key := path[0]
 		if w.hides(key) {
@@ -97,10 +97,15 @@ func (t Target) Set(v *Node, tag Tag) error {
 		op.Action = Delete
 	}
 
+	// An equal scalar is written too, so that it takes part in conflicts.
 	base := t.base
-	replacesScalar := len(t.path) == 1 && base.Type() == Object && t.Value().Type() == Scalar && v.Type() == Scalar
-	if replacesScalar {
-		base = nil // an equal scalar is written too, so that it takes part in conflicts
+	if old, keys := base.Find(t.path...); v.Type() == Scalar && Equal(old, v) {
+		w, last := t.writer, len(keys)-1
+		for _, key := range keys[:last] {
+			w = w.below(key)
+		}
+		w.keys.Set(keys[last], v.value)
+		return nil
 	}
 
 	// With refuses the reserved key of a map of items, so that is put directly.

@@ -272,18 +272,20 @@ func (w writer) counter(key string, base, draft *Node) {
 	}
 }
 
-// describe returns a path of package crdt as apps know it, without the keys that make up collections.
-func describe(keys []string) string {
-	var path []string
+// AppPath returns a path of package crdt as apps know it, without the keys that make up collections.
+func AppPath(keys []string) (path []string) {
 	for i := 0; i < len(keys); i++ {
-		if collectionType(keys[i]) != Absent && i+1 < len(keys) {
-			path, i = append(path, keys[i+1]), i+2
-		} else {
+		switch {
+		case collectionType(keys[i]) == Absent:
 			path = append(path, keys[i])
+		case i+1 < len(keys):
+			path, i = append(path, keys[i+1]), i+2
 		}
 	}
-	return Describe(path)
+	return path
 }
+
+func describe(keys []string) string { return Describe(AppPath(keys)) }
 
 // Describe returns a path for an error message.
 func Describe(path []string) string { return fmt.Sprintf("%.200q", "/"+strings.Join(path, "/")) }

@@ -37,6 +37,9 @@ const (
 	ClaimName       = "used-by"
 	// ConfiguredDenylists gets a backup's copies of the lists that lay elsewhere. The last list decides, and this name sorts last.
 	ConfiguredDenylists = DenylistsFolder + "/~configured"
+	// ReadingsPrefix and a document's ID name a file of readings, whose writers hold ReadingsLockName.
+	ReadingsPrefix   = "doc-readings-"
+	ReadingsLockName = "doc-readings.lock"
 	// PSKCopyName is a backup's copy of a private network's key that lay elsewhere. In a repo it counts as the operator's.
 	PSKCopyName = "configured-swarm.key"
 )
@@ -79,6 +82,8 @@ func Files() []Entry {
 		{FoldersFolder, Derived},        // the consent to run each remembered folder, and their states
 		{"download-history-*", Derived}, // the files that downloads have written on this machine
 		{"unfinished-*", Derived},       // the places of this machine's interrupted downloads
+		{ReadingsLockName, Derived},     // held while one of the next is written
+		{ReadingsPrefix + "*", Derived}, // the versions of documents that commands have last printed or saved
 		{UploadsFolder, Derived},        // the keys and receipts of the links for uploads
 		{"backup.*", Derived},           // a backup's own records, which each run writes anew
 		{"state.new*", Derived},         // a backup's next state, while it arrives

@@ -38,10 +38,21 @@ type editFlags struct {
 
 func (e *editFlags) addTo(f *pflag.FlagSet) {
 	f.BoolVar(&e.values, "values", false, valuesUsage)
-	f.Var(&e.base, "base", "the version that was read: edits since then are kept; implies --values")
+	f.Var(&e.base, "base", "the version that was read, whose later edits are kept, or latest to overwrite them; implies --values")
 }
 
 func (e editFlags) given() bool { return e != editFlags{} }
+
+// latest is the base that overwrites what has arrived since the value was read.
+const latest versionFlag = "latest"
+
+// version returns the version that --base names, if any.
+func (e editFlags) version() versionFlag {
+	if e.base == latest {
+		return ""
+	}
+	return e.base
+}
 
 // An operation is one element of the JSON that doc apply reads.
 type operation struct {
@@ -51,15 +62,15 @@ type operation struct {
 }
 
 // editValue makes one operation at a path, against a base version or the latest.
-func (a *app) editValue(ctx context.Context, b *env.Backend, at control.DocPath, base versionFlag, action string, value any) error {
+func editValue(ctx context.Context, b *env.Backend, at control.DocPath, base versionFlag, action string, value any) (control.Applied, error) {
 	if at.Path == "" {
-		return env.Usage("invalid /PATH: name a key, as in /title")
+		return control.Applied{}, env.Usage("invalid /PATH: name a key, as in /title")
 	}
 	ops, err := json.Marshal([]operation{{action, at.Path, value}})
 	if err != nil {
-		return err
+		return control.Applied{}, err
 	}
-	return a.applied(b.EditDoc(ctx, at.Doc, bytes.NewReader(ops), control.EditOptions{Base: string(base)}))
+	return b.EditDoc(ctx, at.Doc, bytes.NewReader(ops), control.EditOptions{Base: string(base)})
 }
 
 // applied prints the version of an edit.

@@ -29,23 +29,21 @@ func docEditCommand(a *app) *cobra.Command {
 		Use:   "edit NAME /PATH",
 		Short: "Replace a text with standard input or in an editor, committing only the differences",
 		Long: "Replace a text with standard input, as one edit that records only the differences.\n\n" +
-			"Without --base the input is compared with the latest text, which undoes whatever has arrived since\n" +
-			"you read it. With --base it is compared with that version, and later edits are kept. --editor opens\n" +
-			"the text in $VISUAL or $EDITOR, and uses the version that it has shown as the base.",
+			"The input is compared with the text that doc get last printed, or that you last saved, so edits that\n" +
+			"have arrived since are kept. If you have read none, deleting another device's text is refused.\n" +
+			"--base names another version, and --base latest overwrites. --editor opens the text in $VISUAL or\n" +
+			"$EDITOR, and uses the version that it has shown as the base.",
 		Args:        cobra.ExactArgs(2),
 		Annotations: env.Writes(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, at := cmd.Context(), pathOf(args)
 			if editor {
-				return a.editInEditor(ctx, at, flags.base)
+				return a.editInEditor(ctx, at, flags.version())
 			}
 			if f, ok := a.Stdin.(*os.File); ok && env.IsTerminal(f) {
 				a.Note("reading the new text from standard input; to open an editor instead, add --editor")
 			}
-			if flags.given() {
-				return a.editText(ctx, at, flags.base, a.Stdin)
-			}
-			return a.With(ctx, func(b *env.Backend) error { return a.edited(b.PutText(ctx, at, a.asUTF8(a.Stdin))) })
+			return a.editText(ctx, at, flags, a.Stdin)
 		},
 	}
 	flags.addTo(cmd.Flags())
@@ -61,8 +59,8 @@ func (a *app) asUTF8(r io.Reader) io.Reader {
 	return text
 }
 
-// editText replaces a text, against a base version or the latest.
-func (a *app) editText(ctx context.Context, at control.DocPath, base versionFlag, r io.Reader) error {
+// editText replaces a text. It reads the input before it opens the repo, which the writer of a pipe may have open.
+func (a *app) editText(ctx context.Context, at control.DocPath, flags editFlags, r io.Reader) error {
 	text, err := readInput(a.asUTF8(r))
 	if err != nil {
 		return err
@@ -70,8 +68,12 @@ func (a *app) editText(ctx context.Context, at control.DocPath, base versionFlag
 	if !utf8.ValidString(text) {
 		return &control.Error{Code: control.CodeUsage, Message: "read text: not UTF-8", Hint: "save the file as UTF-8, or convert it: iconv -f LATIN1 -t UTF-8 FILE"}
 	}
+	value, err := json.Marshal(text)
+	if err != nil {
+		return err
+	}
 	return a.With(ctx, func(b *env.Backend) error {
-		return a.editValue(ctx, b, at, base, "set", map[string]string{"$text": text})
+		return a.save(ctx, b, at, flags, control.Save{Value: value, Text: true})
 	})
 }
 
@@ -103,7 +105,7 @@ func (a *app) editInEditor(ctx context.Context, at control.DocPath, base version
 	case err != nil || string(text) == shown:
 		return errors.Join(a.applied(control.Applied{Version: string(base)}, cmp.Or(editorErr, err)), outfile.RemoveAll(dir))
 	case editorErr == nil:
-		err = a.editText(ctx, at, base, strings.NewReader(string(text)))
+		err = a.editText(ctx, at, editFlags{base: base}, strings.NewReader(string(text)))
 	}
 	if err = cmp.Or(editorErr, err); err != nil {
 		a.Warn("the draft is kept; to store it: p2pnode doc edit NAME /PATH --base %s < %s", base, draft)

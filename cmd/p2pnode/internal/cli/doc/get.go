@@ -18,8 +18,12 @@ func docGetCommand(a *app) *cobra.Command {
 	var flags readFlags
 	cmd := a.docAt(env.Reads(), "get NAME [/PATH]", "Print a document or a value: text verbatim, other values as JSON with sorted keys", cobra.RangeArgs(1, 2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
+			file, err := a.readingsOf(cmd.Context(), b, args[0]) // first, so that its heads are not newer than the value
+			if err != nil {
+				return err
+			}
 			if flags != (readFlags{}) {
-				return a.printValue(cmd.Context(), b, pathOf(args), flags)
+				return a.printValue(cmd.Context(), b, file, pathOf(args), flags)
 			}
 			v, err := b.GetDoc(cmd.Context(), pathOf(args))
 			locked := 0
@@ -29,7 +33,15 @@ func docGetCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.value(v, locked)
+			if err := a.value(v, locked); err != nil {
+				return err
+			}
+			heads := file.doc.Heads
+			if file.doc.Locked > 0 {
+				heads = nil // they will show more once the key has arrived
+			}
+			a.remember(cmd.Context(), file, readingOf(pathOf(args), heads, v))
+			return nil
 		})
 	flags.addTo(cmd.Flags())
 	return cmd
@@ -66,13 +78,13 @@ func (r *readFlags) addTo(f *pflag.FlagSet) {
 }
 
 // printValue is doc get --values.
-func (a *app) printValue(ctx context.Context, b *env.Backend, at control.DocPath, r readFlags) error {
+func (a *app) printValue(ctx context.Context, b *env.Backend, file readingsFile, at control.DocPath, r readFlags) error {
 	s, err := b.ReadDoc(ctx, at, control.ReadOptions{Version: string(r.at), Plain: !r.typed})
 	if err != nil {
 		return err
 	}
 	a.checkRecoverable(ctx, b, at.Doc)
-	return a.Result(s, func() error {
+	err = a.Result(s, func() error {
 		if r.showVersion {
 			if err := a.Println(s.Version); err != nil {
 				return err
@@ -83,6 +95,10 @@ func (a *app) printValue(ctx context.Context, b *env.Backend, at control.DocPath
 		}
 		return a.value(s.Value, s.Locked)
 	})
+	if err == nil && r.at == "" { // an earlier version is read in order to restore it, which is a change
+		a.remember(ctx, file, readingOf(at, headsOf(s.Version), s.Value))
+	}
+	return err
 }
 
 // catValue opens the attachment at a path of keys and item IDs.

@@ -45,16 +45,14 @@ func docSetCommand(a *app) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if flags.given() {
-					return a.editValue(cmd.Context(), b, pathOf(args), flags.base, "assign", json.RawMessage(value))
-				}
-				return a.edited(b.SetDoc(cmd.Context(), pathOf(args), value))
+				return a.save(cmd.Context(), b, pathOf(args), flags, control.Save{Value: json.RawMessage(value)})
 			})
 		},
 	}
 	cmd.Long = "Set a value: null, true, false, a number, text, a JSON object, or a JSON array without nested\n" +
 		"objects or arrays. One atomic edit records only the differences. An object at the path / replaces\n" +
-		"the whole document.\n\n" +
+		"the whole document. A scalar is always written, an array that keeps its length is replaced by index,\n" +
+		"and a text from doc edit keeps the edits that have arrived since you read it.\n\n" +
 		"A value in double quotes is text: '\"true\"'. A number whose digits would change, such as 1.10 or\n" +
 		"a 20-digit integer, is stored as text, with a note on standard error. --type disables type\n" +
 		"detection."
@@ -195,7 +193,7 @@ func docRmCommand(a *app) *cobra.Command {
 	cmd := a.docAt(env.Writes(), "rm NAME /PATH", "Remove a value; concurrent edits by other authors survive", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			if flags.given() {
-				return a.editValue(cmd.Context(), b, pathOf(args), flags.base, "delete", nil)
+				return a.applied(editValue(cmd.Context(), b, pathOf(args), flags.version(), "delete", nil))
 			}
 			return a.edited(b.RemoveDoc(cmd.Context(), pathOf(args)))
 		})
