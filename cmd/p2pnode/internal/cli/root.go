@@ -84,6 +84,7 @@ func newRoot(a *env.Env) *cobra.Command {
 	explainArgs(root)
 	a.AddFlags(root)
 	addExamples(root)
+	showSwitchesPlainly(root)
 	return root
 }
 
