@@ -117,7 +117,8 @@ func parseSettings(text string, keys ...string) (file map[string]any, _ error) {
 	file = make(map[string]any)
 	for line := range strings.Lines(strings.ReplaceAll(text, "\u00a0", " ")) {
 		name, _, _ := strings.Cut(line, "=")
-		if name = strings.Trim(strings.TrimSpace(name), `"'`); !slices.Contains(keys, name) {
+		name = strings.Trim(strings.TrimSpace(name), `"'`)
+		if !slices.Contains(keys, name) {
 			continue
 		}
 		if err := toml.Unmarshal([]byte(line), &file); err != nil {

@@ -168,7 +168,8 @@ func (b *Book) save(ctx context.Context, h host.Host) error {
 		}
 		var old Receiver
 		value, _ := b.o.State.Get(ctx, r.key()) // a record that cannot be read is replaced
-		if r = r.withAddrs(h); json.Unmarshal(value, &old) != nil || r.adds(old) {
+		r = r.withAddrs(h)
+		if json.Unmarshal(value, &old) != nil || r.adds(old) {
 			changed = append(changed, r)
 		}
 	}

@@ -178,7 +178,8 @@ func (b *Book) Run(ctx context.Context, l Line) error {
 			b.o.Logger.Warn("cannot keep the list of receivers, who may not be told of a withdrawal", "err", err)
 		}
 		pause := b.startAttempts(ctx, l, &tasks)
-		if failed = err != nil; failed {
+		failed = err != nil
+		if failed {
 			pause = min(pause, retryInterval)
 		}
 

@@ -26,7 +26,7 @@ function ticketRow(t) {
   return row(t.id, opener(name, () => browse(t.share.version ?? cid, name, { share: cid })), actions(
     newest && button("Show", name, async () => showShare(cid, await get("shares/ticket", { ref: cid }))),
     button("Withdraw", name, () => withdraw(t, name)),
-  ), more(folder && "Folder", t.share.version && "live", size(t.share.size), t.expires ? `expires ${when(t.expires)}` : "never expires", t.internet && "internet",
+  ), more(t.paused && "paused by a restore, until p2pnode shares resume", folder && "Folder", t.share.version && "live", size(t.share.size), t.expires ? `expires ${when(t.expires)}` : "never expires", t.internet && "internet",
     links.some((l) => l.ticket_id === t.id) && "web link", (t.public || t.legacy) && "readable by CID", tickets.length > 1 && `issued ${when(t.created)}`));
 }
 
