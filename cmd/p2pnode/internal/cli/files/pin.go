@@ -104,13 +104,16 @@ func (a *app) pin(do func(progress func(control.Progress)) (control.Pin, error))
 	return a.Item(p, p.Cid)
 }
 
-// listPin is PrintPin, followed by the place of an in-place pin, by "direct", or by the name that it follows.
+// listPin is PrintPin, followed by the place of an in-place pin, by "direct" or "private", or by the name that it follows.
 func (a *app) listPin(ctx context.Context, b *env.Backend, p control.Pin) error {
 	if p.Follows != "" && !a.Quiet {
 		return a.Item(p, p.Cid, p.Name, "follows "+p.Follows)
 	}
 	if p.Direct && !a.Quiet {
 		return a.Item(p, p.Cid, p.Name, "direct")
+	}
+	if p.Private && !p.InPlace && !a.Quiet {
+		return a.Item(p, p.Cid, p.Name, "private")
 	}
 	files, err := a.filesOf(ctx, b, p.Cid, p.InPlace)
 	if err != nil {
