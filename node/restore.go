@@ -97,7 +97,7 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 			if o.Adopt == nil {
 				return n.checkSettings(ctx, s, o.Settings)
 			}
-			call.Aside(func() { err = o.Adopt(SavedSettings(s)) })
+			call.Aside(func() { err = o.Adopt(exportSettings(s)) })
 			return err
 		},
 		Pinned: func(p pin.Pin) {

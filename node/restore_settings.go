@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 
@@ -27,17 +26,14 @@ type SavedSettings struct {
 	PSKFile string
 	// PSK is the key of that network. It is nil if neither the backup nor this machine has it.
 	PSK []byte
-	// PSKSum identifies the key for Fits. It is nil if the key is unknown.
-	PSKSum []byte
+	// Fits reports whether a node with that Options.PSK is in the same private network, as far as that is known. It
+	// accepts any if there was none.
+	Fits func(psk []byte) bool
 }
 
-// Fits reports whether a node with that Options.PSK is in the saved repo's private network, as far as that is known.
-func (s SavedSettings) Fits(psk []byte) bool {
-	return !s.Private || (len(psk) > 0 && s.fitsSum(backup.SumPSK(psk)))
-}
-
-func (s SavedSettings) fitsSum(sum []byte) bool {
-	return sum != nil && (s.PSKSum == nil || bytes.Equal(sum, s.PSKSum))
+func exportSettings(s backup.Settings) SavedSettings {
+	return SavedSettings{Dir: s.Dir, SameKey: s.SameKey, Network: s.Network, NoProvide: s.NoProvide,
+		Private: s.Private, PSKFile: s.PSKFile, PSK: s.PSK, Fits: s.Fits}
 }
 
 // confinement holds the options that limit who gets a node's public content. An offline node has them too.
@@ -59,8 +55,7 @@ func (n *Node) recordConfinement(ctx context.Context, o Options) {
 
 // checkSettings refuses a repo whose content this node would serve or announce more widely. If the settings were
 // replaced, an offline node need not have the options that config.toml sets.
-func (n *Node) checkSettings(ctx context.Context, saved backup.Settings, replaced bool) error {
-	s := SavedSettings(saved)
+func (n *Node) checkSettings(ctx context.Context, s backup.Settings, replaced bool) error {
 	inFile := replaced && n.host == nil
 
 	fits := s.Fits(n.confinement.psk) || (inFile && s.PSKFile != "")
@@ -69,7 +64,7 @@ func (n *Node) checkSettings(ctx context.Context, saved backup.Settings, replace
 		if err != nil {
 			return err
 		}
-		fits = s.fitsSum(last)
+		fits = s.FitsSum(last)
 	}
 
 	isNamed := s.Network != "" && s.Network != DefaultNetwork && s.Network != dht.NetworkPublic

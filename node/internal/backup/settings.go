@@ -30,7 +30,7 @@ const (
 	settingsName = "config.toml"
 	// peerOrders is where the state has the peers that were banned or allowed by hand.
 	peerOrders = "/standing"
-	// pskSumKey is where the state has the SumPSK of the private network in which the node has last run. A flag or a
+	// pskSumKey is where the state has the sumPSK of the private network in which the node has last run. A flag or a
 	// program can name that network without a trace in the settings.
 	pskSumKey = "/private-network"
 )
@@ -38,7 +38,7 @@ const (
 // ErrSettings means a restore that might serve content to more peers than its repo did.
 var ErrSettings = errors.New("the settings that restrict access would be lost")
 
-// Settings is node.SavedSettings.
+// Settings restricted access to an old repo. node.SavedSettings explains the fields.
 type Settings struct {
 	Dir       string
 	SameKey   bool
@@ -47,16 +47,26 @@ type Settings struct {
 	Private   bool
 	PSKFile   string
 	PSK       []byte
-	PSKSum    []byte
+	pskSum    []byte // nil if the key is unknown
 }
 
-// SumPSK identifies a private network without revealing its key.
-func SumPSK(key []byte) []byte {
+// Fits reports whether a node with a key, or with none, is in the old repo's private network, as far as that is known.
+func (s Settings) Fits(psk []byte) bool {
+	return !s.Private || (len(psk) > 0 && s.FitsSum(sumPSK(psk)))
+}
+
+// FitsSum is Fits for the result of RecordedPSK, if the old repo was in a private network.
+func (s Settings) FitsSum(sum []byte) bool {
+	return sum != nil && (s.pskSum == nil || bytes.Equal(sum, s.pskSum))
+}
+
+// sumPSK identifies a private network without revealing its key.
+func sumPSK(key []byte) []byte {
 	sum := sha256.Sum256(slices.Concat([]byte("p2pnode private network\x00"), key))
 	return sum[:]
 }
 
-// RecordedPSK returns the SumPSK that RecordPSK has stored, or nil.
+// RecordedPSK returns the sumPSK that RecordPSK has stored, or nil.
 func RecordedPSK(ctx context.Context, state ds.Read) ([]byte, error) {
 	sum, err := state.Get(ctx, ds.NewKey(pskSumKey))
 	if errors.Is(err, ds.ErrNotFound) {
@@ -72,8 +82,8 @@ func RecordPSK(ctx context.Context, state ds.Datastore, key []byte) error {
 		return err
 	case len(key) == 0 && old != nil:
 		return state.Delete(ctx, ds.NewKey(pskSumKey))
-	case len(key) > 0 && !bytes.Equal(old, SumPSK(key)):
-		return state.Put(ctx, ds.NewKey(pskSumKey), SumPSK(key))
+	case len(key) > 0 && !bytes.Equal(old, sumPSK(key)):
+		return state.Put(ctx, ds.NewKey(pskSumKey), sumPSK(key))
 	}
 	return nil
 }
@@ -198,8 +208,8 @@ func (r *run) writePSK() error {
 func (s *Settings) findPSK(recorded []byte) {
 	copied := firstPSK(filepath.Join(s.Dir, repodir.PSKCopyName))
 	if !s.Private { // the copy may be left from a network that the node has since left
-		s.Private, s.PSKSum = recorded != nil, recorded
-		if copied != nil && bytes.Equal(SumPSK(copied), recorded) {
+		s.Private, s.pskSum = recorded != nil, recorded
+		if copied != nil && bytes.Equal(sumPSK(copied), recorded) {
 			s.PSK = copied
 		}
 		return
@@ -207,10 +217,10 @@ func (s *Settings) findPSK(recorded []byte) {
 
 	// A backup of release 0.6 has no copy. A full path may also have led into the repo.
 	found := firstPSK(append(s.pskPaths(), filepath.Join(s.Dir, filepath.Base(s.PSKFile)))...)
-	s.PSKSum = recorded
+	s.pskSum = recorded
 	for _, key := range [][]byte{s.loosePSK(), copied, found} {
 		if key != nil {
-			s.PSK, s.PSKSum = key, SumPSK(key)
+			s.PSK, s.pskSum = key, sumPSK(key)
 			return
 		}
 	}
