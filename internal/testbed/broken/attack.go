@@ -51,8 +51,8 @@ func attackBugs() []Bug {
 			Name: "crowd-forgotten", Doc: "reproviding ignores a Sybil cluster",
 			Edits: []Edit{{
 				"dht/provide_send.go",
-				"\tpeers, crowded := d.widen(ctx, c, it.hash, peers)\n",
-				"\tvar crowded *region\n\tif renewal, _ := d.journal.store.Has(ctx, doneKey(it.key)); !renewal {\n\t\tpeers, crowded = d.widen(ctx, c, it.hash, peers)\n\t}\n",
+				"\tpeers, crowded := d.widen(ctx, c, it.name, peers)\n",
+				"\tvar crowded *region\n\tif renewal, _ := d.journal.store.Has(ctx, doneKey(it.key)); !renewal {\n\t\tpeers, crowded = d.widen(ctx, c, it.name, peers)\n\t}\n",
 			}},
 			Scenario: "censor", Peers: 40, Seed: 1, Set: strict("attackers", "25", "hours", "50", "off", "true"),
 			Shows: "found_share",

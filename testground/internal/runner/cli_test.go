@@ -324,7 +324,7 @@ func TestMemory(t *testing.T) {
 }
 
 func TestTrace(t *testing.T) {
-	text := "some warning\npanic: wrong [recovered, repanicked]\n\ngoroutine 7 [running labels:{\"peer\": \"12\"}, synctest bubble 1]:\nmain.f()\n\ngoroutine 8 [select labels:{\"peer\": \"5\"}]:\nmain.g()\n"
+	text := "some warning\npanic: wrong [recovered, repanicked]\n\ngoroutine 7 [running, synctest bubble 1] {peer: 12}:\nmain.f()\n\ngoroutine 8 [select] {peer: 5}:\nmain.g()\n"
 	c, ok := readTrace(text)
 	if !ok || c.what != "panic: wrong" || c.peer != "peer 12" || strings.Contains(c.short, "main.g") || !strings.Contains(c.short, "main.f") {
 		t.Errorf("got %+v", c)

@@ -51,7 +51,7 @@ func filter(stacks []string, keep func(string) bool) []string {
 
 // header returns a stack's first line:
 //
-//	goroutine 7 [select (durable), synctest bubble 1 labels:{"peer": "3"}]:
+//	goroutine 7 [select (durable), synctest bubble 1] {peer: 3}:
 func header(stack string) string {
 	line, _, _ := strings.Cut(stack, "\n")
 	return line

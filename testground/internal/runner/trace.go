@@ -20,7 +20,7 @@ type crash struct {
 
 var (
 	crashLine = regexp.MustCompile(`(?m)^(panic|fatal error|runtime: program exceeds|SIGQUIT|runtime error|WARNING: DATA RACE)[^\n]*`)
-	peerLabel = regexp.MustCompile(`(?m)^goroutine \d+ [^\n]*labels:\{[^\n]*"peer": ?"(\d+)"`)
+	peerLabel = regexp.MustCompile(`(?m)^goroutine \d+ [^\n]*\] \{(?:[^\n]*, )?peer: (\d+)`)
 )
 
 // readTrace finds a panic in a process's last output.

@@ -29,7 +29,7 @@ func exampleSetup(command string) []string {
 	const (
 		noDaemon = `P2PNODE_REPO=p2pnode init --repo ../repo`
 		stranger = `PEER=p2pnode init --repo ../other > /dev/null; p2pnode id --repo ../other`
-		pinned   = `p2pnode pin add CID`
+		pinned   = `p2pnode pin add --with-private CID` // an earlier example may have shared the same folder
 		create   = `p2pnode doc create notes`
 		commit   = `COMMIT=p2pnode doc set notes /title Trip`
 	)

@@ -25,9 +25,9 @@ const (
 // lineage remembers which public nodes link to the blocks that fetches are likely to ask for.
 type lineage struct {
 	idOf    func(cid.Cid) blockID
-	parents *simplelru.LRU[blockID, [2]cid.Cid] // the latest first
-	read    *simplelru.LRU[blockID, uint64]     // the value of added when a node's links were added
-	added   uint64                              // links, ever
+	parents recent[[2]cid.Cid] // the latest first
+	read    recent[uint64]     // the value of added when a node's links were added
+	added   uint64             // links, ever
 }
 
 func newLineage(idOf func(cid.Cid) blockID) lineage {

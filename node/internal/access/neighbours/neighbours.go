@@ -85,10 +85,19 @@ type blockID uint64
 
 func (s *Screen) idOf(c cid.Cid) blockID { return blockID(maphash.Bytes(s.seed, c.Hash())) }
 
+// recent is an LRU cache by block. It is an interface, or each user of a node would compile all of the cache's methods.
+type recent[V any] interface {
+	Add(blockID, V) (evicted bool)
+	Get(blockID) (V, bool)
+	Peek(blockID) (V, bool)
+	Remove(blockID) (present bool)
+	Values() []V
+}
+
 // A neighbour has what one peer knows, and what it is asked. Many questions in vain thus displace no proof.
 type neighbour struct {
-	known     *simplelru.LRU[blockID, struct{}]
-	questions *simplelru.LRU[blockID, *question]
+	known     recent[struct{}]
+	questions recent[*question]
 	queue     []cid.Cid // to be asked
 	workers   int       // goroutines that empty the queue
 }
