@@ -92,6 +92,7 @@ type recent[V any] interface {
 	Peek(blockID) (V, bool)
 	Remove(blockID) (present bool)
 	Values() []V
+	Len() int
 }
 
 // A neighbour has what one peer knows, and what it is asked. Many questions in vain thus displace no proof.
