@@ -2,12 +2,15 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
+
+var errInvitedAgain = errors.New("the member's request to leave no longer stands")
 
 // LeaveOptions are the terms of [Workspace.Leave].
 type LeaveOptions struct {
@@ -117,6 +120,11 @@ func (l library) Dismiss(ctx context.Context, inner *spaces.Workspace, request w
 	if w == nil { // it has just been forgotten
 		return nil
 	}
-	_, _, err := w.Remove(ctx, request.Device, WorkspaceRemoveOptions{Device: request.OneDevice})
+	_, _, err := w.removeIf(ctx, request.Device, WorkspaceRemoveOptions{Device: request.OneDevice}, func() error {
+		if !inner.Team().HasAsked(request.Device) {
+			return errInvitedAgain
+		}
+		return nil
+	})
 	return err
 }

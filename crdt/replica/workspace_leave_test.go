@@ -183,3 +183,28 @@ func TestLeaveTakesNoPageFromTheOthers(t *testing.T) {
 		o.expect("an edit after the return", tryEdit(o.bob.open("acme/roadmap")), nil)
 	})
 }
+
+func TestLeaveYieldsToANewInvitation(t *testing.T) {
+	invitations := map[string]func(o *firm) replica.Ticket{
+		"card": func(o *firm) replica.Ticket {
+			return pastedTicket(o.ann.acme().Index().InviteCard(o.ctx, o.bob.Card(), commit.Write))
+		},
+		"ticket":        func(o *firm) replica.Ticket { return pastedTicket(o.ann.acme().Index().Share(o.ctx, commit.Write)) },
+		"lesser ticket": func(o *firm) replica.Ticket { return pastedTicket(o.ann.acme().Index().Share(o.ctx, commit.Read)) },
+	}
+	for name, invite := range invitations {
+		t.Run(name, func(t *testing.T) {
+			inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+				o.bob.resign()
+				must.Get(o.bob.Join(o.ctx, invite(o), "acme"))
+				time.Sleep(time.Minute) // of virtual time
+				hasRoles(t, o.cem.open("acme"), commit.Owner, commit.Write, commit.Write)
+				edit(t, o.bob.open("acme/plan"), set("v", "Bob's"))
+
+				o.bob.resign()
+				time.Sleep(time.Minute)
+				hasRoles(t, o.cem.open("acme"), commit.Owner, commit.None, commit.Write)
+			})
+		})
+	}
+}

@@ -76,12 +76,17 @@ type WorkspaceRemoveOptions struct {
 // Run, Settle or another Remove completes it. The documents of [Removal.Unfetched] are added with [NeedWork].
 //
 // With the recovery key, an owner can remove another owner.
-func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions) (removal Removal, _ []PendingDoc, err error) {
+func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions) (Removal, []PendingDoc, error) {
+	return w.removeIf(ctx, who, o, nil)
+}
+
+// removeIf is Remove with a condition, which it checks after the wait for the member's work. Nil is none.
+func (w *Workspace) removeIf(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions, check func() error) (removal Removal, _ []PendingDoc, err error) {
 	err = w.inner.Call(ctx, "remove a member from", func(ctx context.Context, _ *workspace.Listing) (err error) {
 		if err := w.inner.CheckKey(signerOf(o.Key)); err != nil {
 			return err
 		}
-		removal, err = w.removeFromIndex(ctx, who, o)
+		removal, err = w.removeFromIndex(ctx, who, o, check)
 		if err != nil && !errors.Is(err, membership.ErrRemovedBefore) {
 			return err
 		}
@@ -100,9 +105,12 @@ func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRe
 	return removal, pending, err
 }
 
-func (w *Workspace) removeFromIndex(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions) (Removal, error) {
+func (w *Workspace) removeFromIndex(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions, check func() error) (Removal, error) {
 	x := departure.Plan{Who: who, OneDevice: o.Device, HasKey: o.Key != nil}
 	short, err := w.index.prepareDeparture(ctx, x)
+	if err == nil && check != nil {
+		err = check()
+	}
 	if err != nil {
 		return Removal{}, err
 	}

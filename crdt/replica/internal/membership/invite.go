@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
 // ErrPerson means that a contact card claims to be a further device of a member.
@@ -100,12 +101,39 @@ func (m *Amending) Invite(card commit.Card, role commit.Role) error {
 	}
 	members := roster.Of(m.Core)
 	if old, ok := members.Find(card.Device); ok && !old.Keeper {
-		return m.SetRole(card.Device, role, true)
+		if err := m.SetRole(card.Device, role, true); err != nil {
+			return err
+		}
+		return m.cancelLeaving(card.Device)
 	}
 	if err := checkPerson(members, card); err != nil {
 		return fmt.Errorf("invite %s to %s: %w", card.Device, m.Core.ID(), err)
 	}
 	return m.grant(commit.Grant{Card: card, Role: role})
+}
+
+// leavingGrants returns the grants that cancel the requests of a member's devices to leave a workspace. They repeat the roles.
+func (m *Amending) leavingGrants(device commit.Author) (grants []commit.Grant) {
+	if kind, _ := workspace.Of(m.Core); kind != workspace.Index {
+		return nil
+	}
+	team := workspace.TeamOf(m.Core)
+	invited, _ := team.Members.Find(device)
+	for _, d := range team.Members.Of(invited.Card.Person) {
+		if d.Card.Device != m.Device && team.HasAsked(d.Card.Device) {
+			grants = append(grants, commit.Grant{Card: d.Card, Role: d.Role})
+		}
+	}
+	return grants
+}
+
+// cancelLeaving keeps a member who has asked to leave, and is invited again.
+func (m *Amending) cancelLeaving(device commit.Author) error {
+	grants := m.leavingGrants(device)
+	if len(grants) == 0 {
+		return nil
+	}
+	return m.Amend(crdt.Amendment{Grants: grants})
 }
 
 // Revive makes a grant that restores edits which a cut has voided. It makes no other.
@@ -127,7 +155,7 @@ func (m *Amending) AddDevice(card commit.Card) error {
 		return fmt.Errorf("add device %s to %s: its person, %s: %w", card.Device, m.Core.ID(), card.Person, crdt.ErrMember)
 	}
 	if own.Has(card.Device) {
-		return nil
+		return m.cancelLeaving(card.Device)
 	}
 	return m.grant(commit.Grant{Card: card, Role: min(own.Highest(), commit.Manage)})
 }

@@ -86,8 +86,9 @@ func ClaimCard(ctx context.Context, d *stored.Doc, card commit.Card, secret [32]
 		_, err := changeInTurn(ctx, turn, func(m *Amending) error {
 			members := roster.Of(m.Core)
 			old, known := members.Filter(roster.IsPersonal).Find(card.Device)
+			isLeaving := known && len(m.leavingGrants(card.Device)) > 0
 			switch {
-			case old.Role >= o.Role:
+			case old.Role >= o.Role && (used || !isLeaving):
 				return ErrHasRole
 			case used:
 				return carrier.ErrRedeemed
@@ -100,11 +101,18 @@ func ClaimCard(ctx context.Context, d *stored.Doc, card commit.Card, secret [32]
 					return err
 				}
 			}
-			err := m.grant(commit.Grant{Card: card, Role: o.Role})
-			if err == nil {
+
+			if old.Role < o.Role {
+				if err := m.grant(commit.Grant{Card: card, Role: o.Role}); err != nil {
+					return err
+				}
 				m.Offer = o
 			}
-			return err
+			if err := m.cancelLeaving(card.Device); err != nil {
+				return err
+			}
+			m.Offer = o
+			return nil
 		})
 		return err
 	})
