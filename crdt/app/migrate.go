@@ -26,6 +26,8 @@ const (
 // That is the run which has read the newer content, and the users' edits of either result are kept.
 // New items get their IDs when f has returned; those that f has stored in the document are replaced too. Concurrent
 // edits win over the migration, and are not migrated. No undo reverts it.
+//
+// A run that changes nothing is recorded too, but is no edit: [Doc.ChangedBy] and [Workspace.Watch] ignore it.
 func (d *Doc[T]) Migrate(ctx context.Context, name string, f func(*T) error) (Version, error) {
 	if f == nil {
 		return "", fmt.Errorf("migrate %s: the function is nil", d.doc.ID())

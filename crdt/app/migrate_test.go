@@ -117,3 +117,42 @@ func TestAFailedMigrationRunsAgain(t *testing.T) {
 	}
 	same(t, must(d.Read(ctx)).Value, map[string]int{"n": 2})
 }
+
+func TestAnIdleMigrationIsNoEdit(t *testing.T) {
+	ctx, p := patient(t), newChores(t)
+	before := must(p.bob.ChangedBy(ctx, ""))
+	runs := 0
+	idle := func(*chores) error { runs++; return nil }
+	p.offline(func() {
+		must(p.ann.Migrate(ctx, "idle", idle))
+		must(p.bob.Migrate(ctx, "idle", idle))
+	})
+	must(p.bob.Migrate(ctx, "idle", idle))
+	same(t, runs, 2)
+	same(t, must(p.ann.ChangedBy(ctx, "")), before)
+	same(t, must(p.bob.ChangedBy(ctx, "")), before)
+
+	must(p.bob.Migrate(ctx, "split", splitLines))
+	same(t, must(p.bob.ChangedBy(ctx, "")).Unknown, app.Rewritten)
+}
+
+func TestAWorkspacesWatchIgnoresAnIdleMigration(t *testing.T) {
+	ctx := patient(t)
+	w := must(device(t, "").CreateWorkspace(ctx, "acme"))
+	idle, edited := must(app.CreateIn[chores](ctx, w, "idle")), must(app.CreateIn[chores](ctx, w, "edited"))
+	before := must(idle.ChangedBy(ctx, ""))
+	isFirst := true
+	for d, err := range w.Watch(ctx) {
+		check(err)
+		if isFirst {
+			isFirst = false
+			must(idle.Migrate(ctx, "idle", func(*chores) error { return nil }))
+			update(ctx, edited, func(v *chores) { v.Owner = "ann" })
+		}
+		if d.Name != "" {
+			same(t, d.Name, "edited")
+			break
+		}
+	}
+	same(t, must(idle.ChangedBy(ctx, "")), before)
+}

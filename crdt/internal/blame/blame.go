@@ -82,6 +82,9 @@ func (f *Finder) Find(heads []commit.ID, path []string) (Result, error) {
 	if shown.Name.Kind == commit.Register {
 		return f.describe(shown.WrittenBy(h))
 	}
+	if len(changes) == 0 && len(path) == 0 && !h.Compacted() { // the root holds only records
+		return Result{Unknown: Unwritten}, nil
+	}
 	if len(changes) == 0 {
 		return Result{Unknown: Compacted}, nil
 	}
@@ -145,8 +148,32 @@ func (f *Finder) changes(parts [][]state.Name, first int) (commits []int, err er
 		commits = f.doc.State.Root.Descend(part).AppendWriters(commits)
 		commits = f.removals.root.appendAffecting(commits, part)
 	}
+	idle, err := f.idleMigrations(parts)
+	if err != nil {
+		return nil, err
+	}
 	void := f.doc.Rules.Void(f.doc.History.Graph.Heads())
-	return slices.DeleteFunc(commits, func(n int) bool { return history.Has(void, n) }), nil
+	return slices.DeleteFunc(commits, func(n int) bool { return idle[n] || history.Has(void, n) }), nil
+}
+
+// idleMigrations returns the migrations that have only recorded their run. Only the root contains those records.
+func (f *Finder) idleMigrations(parts [][]state.Name) (map[int]bool, error) {
+	if len(parts[0]) > 0 {
+		return nil, nil
+	}
+	idle := make(map[int]bool)
+	records := f.doc.State.Root.Descend([]state.Name{{Key: docitem.NamesKey, Kind: commit.Map}})
+	for _, n := range records.AppendWriters(nil) {
+		if n == 0 { // it may be a base
+			continue
+		}
+		ops, err := f.doc.Ops(n)
+		if err != nil {
+			return nil, err
+		}
+		idle[n] = marker.IsIdle(ops)
+	}
+	return idle, nil
 }
 
 // lacksAny reports whether one of the commits is outside a version.

@@ -3,6 +3,7 @@ package blame
 import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
@@ -42,7 +43,7 @@ func (r *removals) read(d *core.Doc, first int) error {
 
 func (r *removals) add(d *core.Doc, n int) error {
 	ops, err := d.Ops(n)
-	if err != nil {
+	if err != nil || marker.IsIdle(ops) {
 		return err
 	}
 	if hidden, err := d.IsHousekeeping(n, ops); hidden || err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
 )
 
 // Doc is a *crdt.Doc, which embeds a Handle.
@@ -31,7 +32,7 @@ func Edits(doc Doc, id commit.ID) (bool, error) {
 		return false, nil
 	}
 	ops, err := d.Ops(n)
-	if err != nil || !ops.Edits() {
+	if err != nil || !ops.Edits() || marker.IsIdle(ops) {
 		return false, err
 	}
 	hidden, err := d.IsHousekeeping(n, ops)

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
 
 // The markers of commits. That of a repair continues with ":" and the ID of the first repaired commit.
@@ -62,6 +63,32 @@ func Of(ops *commit.Ops) string {
 		}
 	}
 	return ""
+}
+
+// IsIdle reports whether a commit has a marker, and changes only the records of migrations. So does a migration that has
+// found nothing to do. The operations decide, since any writer can forge a marker.
+func IsIdle(ops *commit.Ops) bool {
+	if Of(ops) == "" {
+		return false
+	}
+	for op := range ops.All() {
+		if op.Object >= 0 && !isRecord(ops, op) {
+			return false
+		}
+	}
+	return true
+}
+
+// isRecord reports whether an operation clears a marker, or lies in the map that lists the migrations.
+func isRecord(ops *commit.Ops, op commit.Op) bool {
+	top := ops.Objects[op.Object]
+	if op.Code == commit.OpClear && top.Parent < 0 && top.Kind == commit.Register {
+		return op.Object == 0 || top.Key == RankedKey
+	}
+	for top.Parent >= 0 {
+		top = ops.Objects[top.Parent]
+	}
+	return top.Key == docitem.NamesKey
 }
 
 // Continues reports whether a commit belongs to the transaction of the previous one.
