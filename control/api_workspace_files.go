@@ -86,7 +86,11 @@ func (s *server) workspaceCopy(ctx context.Context, r *request, w *replica.Works
 	if err != nil {
 		return nil, err
 	}
-	d, err := w.Copy(ctx, from, r.text("name"))
+	docs, err := s.node.Docs()
+	if err != nil {
+		return nil, err
+	}
+	d, err := pagefiles.CopyWithCursors(ctx, from, docs.Author(), func() (*replica.Doc, error) { return w.Copy(ctx, from, r.text("name")) })
 	if err != nil {
 		return nil, err
 	}
@@ -94,12 +98,12 @@ func (s *server) workspaceCopy(ctx context.Context, r *request, w *replica.Works
 }
 
 func (s *server) docCopy(ctx context.Context, r *request) (any, error) {
-	return s.newPrivate(ctx, r, func(_ *replica.Replica, o replica.PrivateOptions) (*replica.Doc, error) {
+	return s.newPrivate(ctx, r, func(docs *replica.Replica, o replica.PrivateOptions) (*replica.Doc, error) {
 		from, err := s.openForCopy(ctx, r)
 		if err != nil {
 			return nil, err
 		}
-		return from.ForkPrivate(ctx, r.text("name"), o)
+		return pagefiles.CopyWithCursors(ctx, from, docs.Author(), func() (*replica.Doc, error) { return from.ForkPrivate(ctx, r.text("name"), o) })
 	})
 }
 

@@ -48,6 +48,7 @@ func workspaceMethods() []method {
 		{"replica.Workspace.TakeOver", mayFail, with(commit.Author{1}, replica.RecoveryKey{})},
 		{"replica.Workspace.Title", 0, nil},
 		{"replica.Workspace.Trash", 0, nil},
+		{"replica.Workspace.MergedTwins", 0, nil},
 		{"replica.Workspace.Twins", 0, nil},
 		{"replica.Workspace.Unlist", mayFail, with("lost")},
 		{"replica.Workspace.VoidRemovals", 0, nil},

@@ -11,13 +11,15 @@ import (
 // ErrNoExport means that a folder is not a whole export of a workspace.
 var ErrNoExport = pagefiles.ErrMalformed
 
-// CopyIn is [CreateIn] for a document with the content of another: its values, formats and attachments, but not its
-// history or members. It fetches the attachments first, and copies nothing if one is unavailable.
+// CopyIn is [CreateIn] for a document with the content of another: its values, formats, stored cursors and attachments,
+// but not its history or members. It fetches the attachments first, and copies nothing if one is unavailable.
 func CopyIn[T any](ctx context.Context, w *Workspace, from *Doc[T], name string) (*Doc[T], error) {
 	if err := from.fetchAttachments(ctx); err != nil {
 		return nil, err
 	}
-	return openIn[T](ctx, w, func(ctx context.Context, name string) (*replica.Doc, error) { return w.space.Copy(ctx, from.doc, name) }, name)
+	return openIn[T](ctx, w, func(ctx context.Context, name string) (*replica.Doc, error) {
+		return pagefiles.CopyWithCursors(ctx, from.doc, from.app.docs.Author(), func() (*replica.Doc, error) { return w.space.Copy(ctx, from.doc, name) })
+	}, name)
 }
 
 // Copy is [CopyIn] for a copy outside any workspace, as from [Create]. It has a recovery key of its own.
@@ -26,7 +28,7 @@ func Copy[T any](ctx context.Context, from *Doc[T], name string) (*Doc[T], error
 		return nil, err
 	}
 	o, secret := from.app.privateOptions()
-	doc, err := from.doc.ForkPrivate(ctx, name, o)
+	doc, err := pagefiles.CopyWithCursors(ctx, from.doc, from.app.docs.Author(), func() (*replica.Doc, error) { return from.doc.ForkPrivate(ctx, name, o) })
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,11 @@ func (w *Workspace) Twins(ctx context.Context) ([]Twin, error) {
 	return convert(list, func(t spaces.Twin) Twin { return Twin{t.ID, exportEntry(t.Page)} }), err
 }
 
+// MergedTwins returns, for each page that has any, the twins that were merged into it. A link to one stands for the page.
+func (w *Workspace) MergedTwins(ctx context.Context) (map[commit.ID][]commit.ID, error) {
+	return w.inner.MergedTwins(ctx)
+}
+
 // Conflict is a value that both a page and its twin have changed. The page has kept its own register, or has both versions
 // of a text or list.
 type Conflict struct {

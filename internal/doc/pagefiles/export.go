@@ -57,13 +57,17 @@ type exporter[A io.ReadCloser] struct {
 	send      func(File) error
 
 	manifest Manifest
-	paths    map[string]bool // the files so far, as a disk compares them
-	names    map[string]bool // the pages so far, as a workspace compares them
+	merged   map[commit.ID][]commit.ID // the twins of each page
+	paths    map[string]bool           // the files so far, as a disk compares them
+	names    map[string]bool           // the pages so far, as a workspace compares them
 }
 
 func (x *exporter[A]) run(ctx context.Context) error {
 	pages, err := x.pages(ctx)
 	if err != nil {
+		return err
+	}
+	if x.merged, err = x.workspace.MergedTwins(ctx); err != nil {
 		return err
 	}
 	absent, err := x.absentPages(ctx)
@@ -134,7 +138,7 @@ func (x *exporter[A]) page(ctx context.Context, p replica.WorkspaceDoc) error {
 		return nil
 	}
 
-	root, err := readRoot(ctx, doc)
+	root, cursorVersion, err := readWithCursors(ctx, doc)
 	if err != nil {
 		return err
 	}
@@ -144,6 +148,10 @@ func (x *exporter[A]) page(ctx context.Context, p replica.WorkspaceDoc) error {
 
 	id := p.ID.String()
 	entry := Page{ID: id, Name: x.uniqueName(p.Name, id), File: x.uniquePath(pagesFolder, p.Name, id, ".json"), Formats: make(marks.Formats)}
+	entry.Version = cursorVersion
+	for _, twin := range x.merged[p.ID] {
+		entry.Aliases = append(entry.Aliases, twin.String())
+	}
 	value := root.RichJSON(func(text *docvalue.Node) any {
 		declareScopes(entry.Formats, text)
 		return quill.Content(text)
@@ -161,6 +169,25 @@ func readRoot(ctx context.Context, doc *replica.Doc) (*docvalue.Node, error) {
 	defer trees.Close()
 	latest, err := trees.At(ctx, "")
 	return latest.Root.Carry(docitem.NamesKey, nil), err
+}
+
+// readWithCursors is readRoot with all stored cursors at one version, which is "" if there are none.
+func readWithCursors(ctx context.Context, doc *replica.Doc) (root *docvalue.Node, version string, _ error) {
+	trees, err := doctree.Open(ctx, doc, commit.Author{}) // only edits need the author
+	if err != nil {
+		return nil, "", err
+	}
+	defer trees.Close()
+	latest, err := trees.At(ctx, "")
+	if err != nil {
+		return nil, "", err
+	}
+
+	root = withCursors(latest.Root, latest.Version, placeIn(ctx, trees, latest.Version))
+	if root != latest.Root {
+		version = latest.Version
+	}
+	return root.Carry(docitem.NamesKey, nil), version, ctx.Err()
 }
 
 // declareScopes declares those formats of a text that do not grow as Quill's do. A delta does not say how they grow.

@@ -204,7 +204,7 @@ func (im *importer) write(ctx context.Context) (created []replica.WorkspaceDoc, 
 			err = im.fill(ctx, docs[i], p, root)
 		}
 		if err != nil {
-			failures = append(failures, fmt.Errorf("import %s: its page is empty: %w", p.File, err))
+			failures = append(failures, fmt.Errorf("import %s: %w", p.File, err))
 		}
 	}
 	return created, errors.Join(failures...)
@@ -217,6 +217,15 @@ func (im *importer) renewal(docs []*replica.Doc) (*strings.Replacer, func(root, 
 	for i, p := range im.manifest.Pages {
 		if _, notID := replica.ParseID(p.ID); notID == nil && docs[i] != nil {
 			pairs = append(pairs, p.ID, docs[i].ID().String())
+		}
+	}
+
+	// The first pair for an ID counts, so a twin that is a page of its own keeps its links.
+	for i, p := range im.manifest.Pages {
+		for _, alias := range p.Aliases {
+			if _, notID := replica.ParseID(alias); notID == nil && docs[i] != nil {
+				pairs = append(pairs, alias, docs[i].ID().String())
+			}
 		}
 	}
 
@@ -242,6 +251,15 @@ func (im *importer) fill(ctx context.Context, doc *replica.Doc, p Page, root *do
 		return err
 	}
 	defer trees.Close()
-	_, err = trees.Edit(ctx, doctree.Edit{Formats: p.Formats, Func: func(*docvalue.Node) (*docvalue.Node, error) { return root, nil }})
-	return err
+	filled, err := trees.Edit(ctx, doctree.Edit{Formats: p.Formats, Func: func(*docvalue.Node) (*docvalue.Node, error) { return root, nil }})
+	if err != nil {
+		return fmt.Errorf("its page is empty: %w", err)
+	}
+	if p.Version == "" {
+		return nil
+	}
+	if err := adoptCursors(ctx, trees, filled, func(c doctree.Cursor) (int, bool) { return c.Pos, c.Version == p.Version }); err != nil {
+		return fmt.Errorf("its cursors have lost their places: %w", err)
+	}
+	return nil
 }

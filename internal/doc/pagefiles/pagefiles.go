@@ -5,7 +5,8 @@
 //	attachments/NAME-ID.EXT an attachment's plaintext
 //
 // export.go and import.go work on a sequence of files. folder.go and tar.go carry it, so that a daemon never opens a path
-// for its client. fetch.go prepares the copy of one page. History, members and keys stay behind.
+// for its client. fetch.go prepares the copy of one page, and cursors.go carries stored cursors over. History, members and
+// keys stay behind.
 //
 // Invariant: an export has every page and attachment, or its manifest lists what it lacks. An import changes nothing
 // before it has read and checked all files.
@@ -56,6 +57,10 @@ type Page struct {
 	ID   string `json:"id,omitempty"` // an import replaces it in all pages, so that links still lead to the page
 	Name string `json:"name,omitempty"`
 	File string `json:"file"`
+	// Aliases has the IDs of the twins that were merged into the page. An import replaces them as it does ID.
+	Aliases []string `json:"aliases,omitempty"`
+	// Version is that of the page's stored cursors, if it has any. An import gives those the version of the new page.
+	Version string `json:"version,omitempty"`
 	// Formats has the scopes of the formats that differ from Quill's.
 	Formats marks.Formats `json:"formats,omitempty"`
 }

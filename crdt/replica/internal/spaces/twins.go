@@ -183,3 +183,18 @@ func (w *Workspace) awaitLatest(ctx context.Context, id commit.ID) (*Doc, error)
 	d.members.PullBriefly(ctx)
 	return d, nil
 }
+
+// MergedTwins returns, for each page that has any, the twins in use that it stands for.
+func (w *Workspace) MergedTwins(ctx context.Context) (twins map[commit.ID][]commit.ID, err error) {
+	err = w.Call(ctx, "list the merged twins of", func(_ context.Context, l *workspace.Listing) error {
+		twins = make(map[commit.ID][]commit.ID)
+		for _, id := range l.IDs() {
+			family := withMerged(l, func(twin commit.ID) bool { return w.isInUse(l, twin) }, id)
+			if len(family) > 1 && w.isShown(l, id) {
+				twins[id] = slices.SortedFunc(slices.Values(family[1:]), commit.ID.Compare)
+			}
+		}
+		return nil
+	})
+	return twins, err
+}
