@@ -16,6 +16,8 @@ type DeletedDoc struct {
 	WorkspaceDoc
 	// Expires is the earliest time at which the node drops it. Days on which the node does not run can postpone that.
 	Expires time.Time `json:"expires"`
+	// Spared means that it is purged or expired, and stays on the node for edits that its deleter lacked, until it is purged there.
+	Spared bool `json:"spared,omitempty"`
 }
 
 // DeleteInWorkspace moves a document into the trash of all members.
@@ -47,7 +49,7 @@ func workspaceTrash(ctx context.Context, r *request, w *replica.Workspace) (any,
 	list, err := w.Trash(ctx)
 	now := time.Now().UTC().Truncate(time.Second)
 	deletedOf := func(d replica.DeletedDoc) DeletedDoc {
-		return DeletedDoc{workspaceDocOf(d.WorkspaceDoc), now.Add(d.Left.Truncate(time.Second))}
+		return DeletedDoc{workspaceDocOf(d.WorkspaceDoc), now.Add(d.Left.Truncate(time.Second)), d.Spared}
 	}
 	return nil, cmp.Or(sendAll(r.out, convert(list, deletedOf)), err)
 }

@@ -71,6 +71,8 @@ type WorkspaceStatus struct {
 	Unsent []WorkspaceDoc
 	// Pending is [Workspace.Pending], which includes the documents that have yet to arrive.
 	Pending []PendingDoc
+	// Spared lists the purged or expired documents that stay on this device for its edits: see [DeletedDoc].
+	Spared []WorkspaceDoc
 }
 
 // Status asks the connected members and keepers what they have, for a few seconds. Offline it returns at once, and
@@ -84,5 +86,16 @@ func (w *Workspace) Status(ctx context.Context) (WorkspaceStatus, error) {
 	if err != nil {
 		return WorkspaceStatus{}, err
 	}
-	return WorkspaceStatus{len(d.Undelivered) == 0, workspaceDocsOf(d.Undelivered), workspaceDocsOf(d.Unsent), pending}, nil
+	trash, err := w.Trash(ctx)
+	if err != nil {
+		return WorkspaceStatus{}, err
+	}
+
+	status := WorkspaceStatus{Delivered: len(d.Undelivered) == 0, Undelivered: workspaceDocsOf(d.Undelivered), Unsent: workspaceDocsOf(d.Unsent), Pending: pending}
+	for _, deleted := range trash {
+		if deleted.Spared {
+			status.Spared = append(status.Spared, deleted.WorkspaceDoc)
+		}
+	}
+	return status, nil
 }

@@ -9,7 +9,7 @@ import (
 // [Workspace.Docs], and its name is free. [LoadIn] still opens it by its ID, and edits do not restore it.
 //
 // Each device drops it 30 days after it first saw the deletion. Calls of a Doc that is still open then fail with
-// [ErrUnknown].
+// [ErrUnknown]. A device with edits that this one lacks keeps it: see [DeletedDoc].
 func (w *Workspace) Delete(ctx context.Context, nameOrID string) error {
 	return w.space.Delete(ctx, nameOrID)
 }
@@ -18,14 +18,17 @@ func (w *Workspace) Delete(ctx context.Context, nameOrID string) error {
 type DeletedDoc struct {
 	WorkspaceDoc
 	Left time.Duration // until this device drops it
+	// Spared means that it is purged or expired, and stays on this device for edits that its deleter lacked. Open it by
+	// its ID and save it with [CopyIn], or restore an expired one. [Workspace.Purge] discards it.
+	Spared bool
 }
 
-// Trash returns the deleted documents that this device can restore, sorted by name and ID. [Workspace.Watch] yields the
-// workspace's own ID when they change.
+// Trash returns the deleted documents that this device can restore, and the spared ones, sorted by name and ID.
+// [Workspace.Watch] yields the workspace's own ID when they change.
 func (w *Workspace) Trash(ctx context.Context) (docs []DeletedDoc, err error) {
 	list, err := w.space.Trash(ctx)
 	for _, d := range list {
-		docs = append(docs, DeletedDoc{workspaceDocOf(d.WorkspaceDoc), d.Left})
+		docs = append(docs, DeletedDoc{workspaceDocOf(d.WorkspaceDoc), d.Left, d.Spared})
 	}
 	return docs, err
 }
@@ -38,7 +41,10 @@ func (w *Workspace) Restore(ctx context.Context, nameOrID string) error {
 }
 
 // Purge destroys documents in the trash now, for all members and keepers, and for good. It needs the role Manage. A
-// workspace takes a limited number of purges, so pass many documents at once.
+// workspace takes a limited number of purges, so pass many documents at once. Their attachments leave the disk in the
+// background.
+//
+// Another device with edits that the deleter lacked keeps its copy, as a spared [DeletedDoc]. Purging that needs no role.
 func (w *Workspace) Purge(ctx context.Context, namesOrIDs ...string) error {
 	return w.space.Purge(ctx, namesOrIDs...)
 }

@@ -15,7 +15,7 @@ var ErrNoticesFull = workspace.ErrNoticesFull
 // The document leaves [Workspace.Docs], and its name is free. It still syncs, and takes edits, which do not restore it.
 //
 // While Run runs, each device drops it [Options.TrashTime] after it first saw the deletion, and managers tell the keepers.
-// Garbage collection then frees its attachments.
+// Garbage collection then frees its attachments. A device with edits that this one lacks keeps it: see [DeletedDoc].
 func (w *Workspace) Delete(ctx context.Context, nameOrID string) error {
 	return w.inner.Delete(ctx, nameOrID)
 }
@@ -25,12 +25,15 @@ type DeletedDoc struct {
 	WorkspaceDoc
 	// Left is how long it has yet to stay on this device. At 0 it goes after the next sync of the list.
 	Left time.Duration
+	// Spared means that it is purged or expired, and stays on this device for edits that its deleter lacked. It opens by
+	// its ID. Copy it, or restore an expired one; [Workspace.Purge] discards it.
+	Spared bool
 }
 
-// Trash returns the deleted documents that this device can restore, sorted by name and ID.
+// Trash returns the deleted documents that this device can restore, and the spared ones, sorted by name and ID.
 func (w *Workspace) Trash(ctx context.Context) ([]DeletedDoc, error) {
 	list, err := w.inner.Trash(ctx)
-	return convert(list, func(d spaces.Deleted) DeletedDoc { return DeletedDoc{exportEntry(d.Entry), d.Left} }), err
+	return convert(list, func(d spaces.Deleted) DeletedDoc { return DeletedDoc{exportEntry(d.Entry), d.Left, d.Spared} }), err
 }
 
 // Restore brings a document back from the trash for all members, and first fetches it if need be. It needs the write role.
@@ -44,6 +47,8 @@ func (w *Workspace) Restore(ctx context.Context, nameOrID string) (WorkspaceDoc,
 // Purge destroys documents in the trash now, and on each member's and keeper's device as soon as that hears of it. No
 // restore undoes that, not even a concurrent one. It needs the manage role. If one of them is not in the trash, the error is
 // [ErrUnknown], and none is purged.
+//
+// Another device with edits that the deleter lacked keeps its copy, as a spared [DeletedDoc]. Purging that needs no role.
 //
 // Each call uses up one of the workspace's 2,048 notices for every 23 documents, so purge many at once.
 func (w *Workspace) Purge(ctx context.Context, namesOrIDs ...string) error {

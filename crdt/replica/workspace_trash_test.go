@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -155,8 +156,11 @@ func TestTrashIsCountedByAnAbsentDeviceItself(t *testing.T) {
 		o.storedBy("[cem]")
 		o.cem.lists("[] [plan]")
 		o.bob.lists("[] []")
+		o.cem.spared("[]")
 		o.expect("wait", o.cem.acme().WaitKept(o.ctx), nil)
 		moment()
+		o.cem.spared("[plan]")
+		o.expect("purge", o.cem.acme().Purge(o.ctx, "plan"), nil)
 		o.storedBy("[]")
 	})
 }
@@ -361,5 +365,90 @@ func TestPurgeNeedsAValidNoticeOfAManager(t *testing.T) {
 		moment()
 		o.storedBy("[ann bob keeper]")
 		o.bob.lists("[plan] []")
+	})
+}
+
+// spared checks the names of the spared documents in a person's trash.
+func (p *person) spared(want string) {
+	p.l.t.Helper()
+	var got []string
+	for _, d := range must.Get(p.acme().Trash(p.l.ctx)) {
+		if d.Spared {
+			got = append(got, d.Name)
+		}
+	}
+	if fmt.Sprint(got) != want {
+		p.l.t.Errorf("the spared documents are %v, want %s", got, want)
+	}
+}
+
+func TestPurgeSparesUnseenWork(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		edit(t, o.cem.open("acme/plan"), set("v", "Cem's"))
+		moment()
+		offline(o.bob)
+		o.ann.discard("plan")
+		o.expect("purge", o.ann.acme().Purge(o.ctx, "plan"), nil)
+		edit(t, o.bob.open("acme/plan"), set("v", "Bob's"))
+		o.bob.SetOnline(true)
+		moment()
+		o.bob.stop()
+		o.bob.run(2, replica.Options{TrashTime: trashTime})
+		time.Sleep(2 * trashTime)
+		o.storedBy("[bob]")
+		o.bob.spared("[plan]")
+		o.ann.lists("[] []")
+
+		must.Get(o.ann.acme().Index().SetRole(o.ctx, o.cem.Author(), commit.Read))
+		moment()
+		o.bob.hasPending("")
+		_, err := o.bob.acme().Leave(o.ctx, replica.LeaveOptions{})
+		if unsent, ok := errors.AsType[*replica.UnsentError](err); !ok || namesOf(unsent.Docs) != "plan" {
+			t.Fatalf("leave: %v", err)
+		}
+
+		refuses(t, "a restore", failure(o.bob.acme().Restore(o.ctx, "plan")), replica.ErrUnknown)
+		must.Get(o.bob.acme().Copy(o.ctx, must.Get(o.bob.acme().Open(o.ctx, o.plan.String())), "saved"))
+		o.expect("a writer's purge", o.bob.acme().Purge(o.ctx, "plan"), nil)
+		moment()
+		o.storedBy("[]")
+		o.bob.lists("[saved] []")
+		shows(t, o.ann.open("acme/saved"), "map[v:Bob's]")
+	})
+}
+
+func TestPurgeSparesWorkAfterAConcurrentRestore(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		o.ann.discard("plan")
+		moment()
+		offline(o.bob)
+		edit(t, o.ann.open(o.plan.String()), set("v", "Ann's"))
+		o.expect("purge", o.ann.acme().Purge(o.ctx, "plan"), nil)
+		must.Get(o.bob.acme().Restore(o.ctx, "plan"))
+		edit(t, o.bob.open("acme/plan"), set("v", "Bob's"))
+		o.bob.SetOnline(true)
+		moment()
+		o.storedBy("[bob]")
+		o.bob.lists("[] [plan]")
+	})
+}
+
+// The edit reaches the others' trash, where nobody looks at it.
+func TestExpirySparesUnseenWork(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		offline(o.bob)
+		o.ann.discard("plan")
+		edit(t, o.bob.open("acme/plan"), set("v", "Bob's"))
+		o.bob.SetOnline(true)
+		moment()
+		o.bob.spared("[]")
+		time.Sleep(2 * trashTime)
+		o.storedBy("[bob]")
+		o.bob.spared("[plan]")
+
+		must.Get(o.bob.acme().Restore(o.ctx, "plan"))
+		time.Sleep(2 * time.Minute)
+		o.storedBy("[ann bob cem keeper]")
+		shows(t, o.cem.open("acme/plan"), "map[v:Bob's]")
 	})
 }

@@ -33,13 +33,14 @@ func (w *Workspace) expiryPass(ctx context.Context) error {
 	return errors.Join(w.dropExpired(ctx), w.keepRestored(ctx))
 }
 
-// dropByNotice drops the purged documents. A keeper cannot read the trash, so it drops the expired ones by notice too.
+// dropByNotice drops the purged documents, but for the spared ones. A keeper cannot read the trash, so it drops the expired
+// ones by notice too.
 func (w *Workspace) dropByNotice(ctx context.Context) error {
 	noticed := func() (ids []commit.ID, _ error) {
 		isKeeper := w.me().Keeper
 		for id, fate := range w.Team().Fates() {
 			ends := fate == workspace.Purged || (isKeeper && fate.EndsKeeping())
-			if ends && w.local(ctx, id) != nil {
+			if ends && w.local(ctx, id) != nil && !w.hasUnseenWork(ctx, id) {
 				ids = append(ids, id)
 			}
 		}
@@ -93,7 +94,7 @@ func (w *Workspace) dropExpired(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(w.localOnes(ctx, ended))+len(w.nextExpiries(ended)) == 0 {
+	if len(w.localOnes(ctx, w.withoutUnseenWork(ctx, ended)))+len(w.nextExpiries(ended)) == 0 {
 		return nil
 	}
 	if w.isCutOff() { // a member's arrival or the next tick repeats the pass
@@ -114,7 +115,7 @@ func (w *Workspace) dropExpired(ctx context.Context) error {
 		if err := w.sign(ctx, workspace.Expired, w.nextExpiries(ended)); err != nil { // the next pass tries again
 			w.index.set.Log.Warn("tell keepers of expired documents", "workspace", w.index.id, "err", err)
 		}
-		return ended, nil
+		return w.withoutUnseenWork(ctx, ended), nil
 	})
 }
 

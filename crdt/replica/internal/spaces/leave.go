@@ -18,10 +18,13 @@ import (
 
 var errAwaitsWork = errors.New("a member has asked to leave, and its last edits have yet to arrive")
 
-// InTrash returns the deleted documents on this device that no manager has declared expired.
+// InTrash returns the deleted documents on this device that no manager has declared expired, and the spared ones.
 func (w *Workspace) InTrash(ctx context.Context, l *workspace.Listing) []*Doc {
 	return slices.DeleteFunc(w.Present(ctx, l), func(d *Doc) bool {
-		return d.IsArriving() || w.isInUse(l, d.id) || w.Team().Fate(d.id).EndsKeeping()
+		if d.IsArriving() || w.isInUse(l, d.id) {
+			return true
+		}
+		return w.Team().Fate(d.id).EndsKeeping() && !w.hasUnseenWork(ctx, d.id)
 	})
 }
 
@@ -81,7 +84,7 @@ func (w *Workspace) fulfil(ctx context.Context, request workspace.Request) error
 	if w.isCutOff() || !w.hasWorkOf(ctx, request.Device) {
 		return errAwaitsWork
 	}
-	if !w.Team().HasAsked(request.Device) { // another request of the same person has just been fulfilled
+	if !w.Team().HasAsked(request.Device) { // it was invited again, or another request of its person has just been fulfilled
 		return nil
 	}
 	w.index.set.Log.Info("remove a member who has asked to leave", "workspace", w.index.id, "member", request.Device)

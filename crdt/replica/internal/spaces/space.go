@@ -4,7 +4,8 @@
 // Read space.go first, and then doc.go, which ties a document's edits and sync to its workspace. workspace.go has the list,
 // fetch.go gets the listed documents, settle.go amends them, and run.go does both in the background. catchup.go and
 // work.go secure the work of a member who leaves. trash.go deletes and restores documents, and expiry.go drops them.
-// leave.go has both sides of a member's own departure, and twins.go merges documents of one name.
+// spared.go keeps those with unseen edits. leave.go has both sides of a member's own departure, and twins.go merges
+// documents of one name.
 //
 // Invariant: a change of members is in force for all documents before any peer hears of it.
 package spaces

@@ -37,25 +37,30 @@ func (w *Workspace) isInUse(l *workspace.Listing, id commit.ID) bool {
 	return fate != workspace.Expired || w.index.spaces.docs.Lookup(id) != nil
 }
 
-// isGone reports whether a document has left this device's trash, or will never enter it.
+// isGone reports whether a document's time in this device's trash has ended, or will never begin. It may be spared here.
 func (w *Workspace) isGone(ctx context.Context, l *workspace.Listing, id commit.ID) bool {
 	fate := w.Team().Fate(id)
 	deletion, deleted := l.Deletion(id)
 	switch {
 	case fate == workspace.Purged:
 		return true
-	case !deleted, w.local(ctx, id) != nil:
+	case !deleted:
 		return false
-	case fate == workspace.Expired:
+	case fate == workspace.Expired && w.local(ctx, id) == nil:
 		return true
 	}
-	left, err := w.timeLeft(ctx, id, deletion)
-	return err == nil && left == 0
+	if left, err := w.timeLeft(ctx, id, deletion); err != nil || left > 0 {
+		return false
+	}
+	return w.local(ctx, id) == nil || w.hasUnseenWork(ctx, id) // any other lasts until it is dropped
 }
 
-// isInTrash reports whether a document is deleted, and can still be restored on this device.
+// isInTrash reports whether a document is deleted and can still be restored on this device, or is spared here.
 func (w *Workspace) isInTrash(ctx context.Context, l *workspace.Listing, id commit.ID) bool {
-	if _, deleted := l.Deletion(id); !deleted || w.isGone(ctx, l, id) {
+	if w.isGone(ctx, l, id) {
+		return w.hasUnseenWork(ctx, id)
+	}
+	if _, deleted := l.Deletion(id); !deleted {
 		return false
 	}
 	return w.local(ctx, id) != nil || (l.Has(id) && !w.space.isForeign(id))
@@ -83,7 +88,7 @@ func (w *Workspace) resolveExisting(ctx context.Context, l *workspace.Listing, n
 		}
 		return id, err
 	}
-	if w.isGone(ctx, l, id) {
+	if w.isGone(ctx, l, id) && !w.hasUnseenWork(ctx, id) {
 		return id, errGone
 	}
 	return id, nil
@@ -110,21 +115,33 @@ func (w *Workspace) resolveInTrash(ctx context.Context, l *workspace.Listing, na
 // replica.DeletedDoc documents it.
 type Deleted struct {
 	Entry
-	Left time.Duration
+	Left   time.Duration
+	Spared bool
 }
 
 // Trash returns the documents in this device's trash, sorted by name and ID.
 func (w *Workspace) Trash(ctx context.Context) (list []Deleted, err error) {
 	err = w.Call(ctx, "list the trash of", func(ctx context.Context, l *workspace.Listing) error {
-		for id, deletion := range l.Deletions() {
+		deletions := l.Deletions()
+		for id, fate := range w.Team().Fates() {
+			if fate == workspace.Purged { // a concurrent restore may have removed its entry
+				deletions[id] = 0
+			}
+		}
+
+		for id, deletion := range deletions {
 			if !w.isInTrash(ctx, l, id) {
+				continue
+			}
+			if w.isGone(ctx, l, id) {
+				list = append(list, Deleted{Entry: entryOf(l, id), Spared: true})
 				continue
 			}
 			left, err := w.timeLeft(ctx, id, deletion)
 			if err != nil {
 				return err
 			}
-			list = append(list, Deleted{entryOf(l, id), left})
+			list = append(list, Deleted{Entry: entryOf(l, id), Left: left})
 		}
 		return ctx.Err()
 	})
@@ -153,9 +170,14 @@ func (w *Workspace) enterDeletion(ctx context.Context, l *workspace.Listing, nam
 		return nil
 	}
 	docs := withMerged(l, func(twin commit.ID) bool { return w.isInUse(l, twin) }, id)
+	seen := make(map[commit.ID]workspace.Seen)
+	for _, doc := range docs {
+		seen[doc] = w.seenOf(ctx, doc)
+	}
 	return w.EditIndex(ctx, func(tx *crdt.Tx) {
 		for _, doc := range docs {
 			workspace.Delete(tx, doc, rand.Int64())
+			workspace.SetSeen(tx, doc, seen[doc])
 		}
 	})
 }
@@ -183,8 +205,11 @@ func (w *Workspace) Restore(ctx context.Context, nameOrID string) (restored Entr
 
 func (w *Workspace) removeDeletion(ctx context.Context, l *workspace.Listing, id commit.ID) error {
 	// The document may have been dropped or restored while Restore waited for it.
-	if w.space.doc(id) == nil || w.isGone(ctx, l, id) {
+	if w.space.doc(id) == nil || (w.isGone(ctx, l, id) && !w.hasUnseenWork(ctx, id)) {
 		return errGone
+	}
+	if w.Team().Fate(id) == workspace.Purged {
+		return errPurged
 	}
 	if w.isInUse(l, id) {
 		return nil
@@ -201,27 +226,48 @@ func (w *Workspace) removeDeletion(ctx context.Context, l *workspace.Listing, id
 	})
 }
 
-// Purge destroys documents in the trash, given by their names or IDs, for all members and keepers.
+// Purge destroys documents in the trash, given by their names or IDs, for all members and keepers. On this device it
+// spares no edits.
 func (w *Workspace) Purge(ctx context.Context, namesOrIDs []string) error {
 	return w.Call(ctx, "purge documents of", func(ctx context.Context, _ *workspace.Listing) error {
 		w.index.members.SyncBriefly(ctx) // another member may have restored one
-		if err := w.changeList(ctx, func(l *workspace.Listing) error { return w.signPurge(ctx, l, namesOrIDs) }); err != nil {
-			return err
-		}
-		return w.dropByNotice(ctx)
+		return w.drop(ctx, func() ([]commit.ID, error) {
+			l, err := w.listing(ctx)
+			if err != nil {
+				return nil, err
+			}
+			return w.signPurge(ctx, l, namesOrIDs)
+		})
 	})
 }
 
-func (w *Workspace) signPurge(ctx context.Context, l *workspace.Listing, namesOrIDs []string) error {
-	var ids []commit.ID
+// signPurge signs the notices that a purge needs, and returns its documents. A spared one needs neither a notice nor a role,
+// since the others drop it anyway.
+func (w *Workspace) signPurge(ctx context.Context, l *workspace.Listing, namesOrIDs []string) (ids []commit.ID, _ error) {
 	for _, nameOrID := range namesOrIDs {
 		id, err := w.resolveInTrash(ctx, l, nameOrID)
 		if err != nil {
-			return fmt.Errorf("find %q, which must be deleted first: %w", ticket.Document.Hide(nameOrID), err)
+			return nil, fmt.Errorf("find %q, which must be deleted first: %w", ticket.Document.Hide(nameOrID), err)
 		}
 		ids = append(ids, id)
 	}
-	return w.sign(ctx, workspace.Purged, ids)
+
+	isManager := w.me().Role >= commit.Manage && w.index.stored.CheckRemoved() == nil
+	due := slices.DeleteFunc(slices.Clone(ids), func(id commit.ID) bool {
+		return w.Team().Fate(id) == workspace.Purged || (!isManager && w.isSpared(ctx, l, id))
+	})
+	if len(due) == 0 {
+		return ids, nil
+	}
+	if err := w.index.stored.CheckRemoved(); err != nil {
+		return nil, err
+	}
+	if isManager { // sign refuses any other
+		if err := w.enterMissingSeen(ctx, due); err != nil {
+			return nil, err
+		}
+	}
+	return ids, w.sign(ctx, workspace.Purged, due)
 }
 
 // sign writes the notices that give documents a fate.

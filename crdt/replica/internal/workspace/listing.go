@@ -22,6 +22,7 @@ import (
 //	kept/ID/DEVICE       the device's last commit in the document, as its remover had it
 //	kept/ID/COMMIT       the generation of that commit; release 0.5.0 enters none
 //	$p2pnode.trash/ID    the document's Deletion
+//	$p2pnode.seen/ID     what its deleter had of it: see Seen
 //	$p2pnode.title       the workspace's title
 //
 // Release 0.5.0 lets an app use any other key, so the later ones have a prefix that no app has chosen.
@@ -31,11 +32,12 @@ const (
 	keyMerged = "merged"
 	keyKept   = "kept"
 	keyTrash  = "$p2pnode.trash"
+	keySeen   = "$p2pnode.seen"
 	keyTitle  = "$p2pnode.title"
 )
 
 // Keys returns the keys of an index that only this package may edit.
-func Keys() []string { return []string{keyDocs, keyKept, keyTrash, keyTitle} }
+func Keys() []string { return []string{keyDocs, keyKept, keyTrash, keySeen, keyTitle} }
 
 // Listing is the content of an index, which [Listing.Update] keeps up to date. It is safe for concurrent use.
 type Listing struct {

@@ -21,6 +21,10 @@ func workspaceTrashCommands(a *app) []*cobra.Command {
 	trash := a.docAt(env.Reads(), "trash WORKSPACE", "List the deleted documents: ID, earliest expiry, name", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			return env.PrintEach(a.Env, b.WorkspaceTrash(cmd.Context(), args[0]), func(d control.DeletedDoc) error {
+				if d.Spared {
+					a.Note("%s stays for edits of this node that its deleter lacked; save them with p2pnode doc copy, and then purge it", d.ID)
+					return a.Item(d, d.ID, "spared", cmp.Or(d.Name, "-"))
+				}
 				return a.Item(d, d.ID, d.Expires.Format(time.RFC3339), cmp.Or(d.Name, "-"))
 			})
 		})
@@ -39,6 +43,8 @@ func workspaceTrashCommands(a *app) []*cobra.Command {
 			return a.ended(b.PurgeInWorkspace(cmd.Context(), args[0], args[1:]...))
 		})
 	purge.Long = "Destroy documents that are in the trash. Each member and keeper drops them as soon as it hears of\n" +
-		"this, and nothing restores them. It needs the role manage."
+		"this, and nothing restores them. It needs the role manage.\n\n" +
+		"A member with edits that the deleter lacked keeps the document, which its trash lists as spared.\n" +
+		"That member discards it with this command, whatever its role."
 	return []*cobra.Command{remove, trash, restore, purge}
 }
