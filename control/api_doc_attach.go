@@ -41,6 +41,8 @@ type Attached struct {
 type Attachments struct {
 	Policy      string       `json:"policy"` // PolicyAll or PolicyOnDemand
 	Attachments []Attachment `json:"attachments"`
+	// Keeper means that the node only keeps the document for others. It knows no paths, and fetches within its quota.
+	Keeper bool `json:"keeper,omitempty"`
 }
 
 // The policies by which a node fetches a document's attachments.
@@ -187,14 +189,19 @@ func blobAt(ctx context.Context, d *replica.Doc, path []string) (commit.Blob, er
 
 // docAttachments lists the visible attachments by path, and then the other roots that the history lists.
 func (s *server) docAttachments(ctx context.Context, _ *request, d *replica.Doc) (any, error) {
-	view, err := d.View(ctx)
+	status, err := s.node.Attachments(ctx, d.ID())
 	if err != nil {
 		return nil, err
 	}
-	status, err := s.node.Attachments(ctx, d.ID())
-	list := Attachments{Policy: PolicyOnDemand, Attachments: []Attachment{}}
+	list := Attachments{Policy: PolicyOnDemand, Attachments: []Attachment{}, Keeper: d.IsKeeper()}
 	if status.FetchAll {
 		list.Policy = PolicyAll
+	}
+	var view map[string]any
+	if len(status.Complete) > 0 && !list.Keeper {
+		if view, err = d.View(ctx); err != nil {
+			return nil, err
+		}
 	}
 
 	// Complete has a key for every root in the history. Those that the view does not show remain in hidden.
@@ -208,7 +215,7 @@ func (s *server) docAttachments(ctx context.Context, _ *request, d *replica.Doc)
 		list.Attachments = append(list.Attachments, Attachment{Root: root.String(), Stored: stored})
 	}
 	slices.SortFunc(list.Attachments[visible:], func(a, b Attachment) int { return strings.Compare(a.Root, b.Root) })
-	return list, err
+	return list, nil
 }
 
 // eachBlob visits the attachments in a view, in order. An index is a key.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 )
 
 // Entry is a commit of a document.
@@ -59,7 +60,7 @@ func (c *Client) RebuildDoc(ctx context.Context, doc string) (Doc, error) {
 	return post[Doc](ctx, c, "doc/rebuild", url.Values{"doc": {doc}})
 }
 
-// ExportDoc returns a document with all its history as CARv1.
+// ExportDoc returns a document with all its history, and the attachments that the node has, as a CAR. Call FetchAttachments first.
 func (c *Client) ExportDoc(ctx context.Context, doc string) (*Data, error) {
 	return c.data(ctx, "doc/export", url.Values{"doc": {doc}})
 }
@@ -133,18 +134,18 @@ func (s *server) docCompact(ctx context.Context, _ *request, d *replica.Doc, now
 		Awaited: stringsOf(c.Awaited), Private: d.Private(), Due: c.Due, Reason: c.Reason}, err
 }
 
-// docExport answers with a document and all its history as CARv1.
+// docExport answers with a document, all its history and its stored attachments as a CAR.
 func (s *server) docExport(ctx context.Context, r *request, w *dataWriter) error {
 	d, err := s.openDoc(ctx, r)
 	if err != nil {
 		return err
 	}
-	return d.Export(ctx, w)
+	return adapter.Of(s.node).ExportDoc(ctx, d.ID(), w)
 }
 
 // docImport stores an archive from docExport.
-func (s *server) docImport(ctx context.Context, r *request, docs *replica.Replica) (any, error) {
-	d, err := docs.Import(ctx, r.http.Body, r.text("name"))
+func (s *server) docImport(ctx context.Context, r *request, _ *replica.Replica) (any, error) {
+	d, err := adapter.Of(s.node).ImportDoc(ctx, r.http.Body, r.text("name"))
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,9 +13,11 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/node/internal/access/attach"
 	"github.com/p2pnode/p2pnode/node/internal/access/attach/agefile"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -28,9 +31,15 @@ var (
 	ErrAttachmentUnavailable = attach.ErrUnavailable
 )
 
-func (n *Node) openAttachments(ctx context.Context, fetchAll bool) (err error) {
-	o := attach.Options{State: n.format2State(), Collector: n.collector, Blocks: n.access, Life: n.life, Logger: n.log, ReadOnly: n.readOnly, FetchAll: fetchAll}
-	n.attachments, err = attach.Open(ctx, o)
+func (n *Node) openAttachments(ctx context.Context, o Options) (err error) {
+	frees := o.FreeAttachments && !n.readOnly
+	n.attachments, err = attach.Open(ctx, attach.Options{
+		State: n.format2State(), Collector: n.collector, Blocks: n.access, Life: n.life, Logger: n.log,
+		ReadOnly: n.readOnly, FetchAll: o.FetchAttachments, Free: frees,
+	})
+	if err == nil && frees {
+		n.background("freeing of attachments", n.attachments.RunFreeing)
+	}
 	return err
 }
 
@@ -220,6 +229,60 @@ func (n *Node) SetFetchAttachments(ctx context.Context, doc commit.ID, all bool)
 		}
 		return n.attachments.SetFetchAll(ctx, doc, all)
 	})
+}
+
+// ExportDoc writes a document's archive, with the attachments that are on this node in full.
+func (n adapterAPI) ExportDoc(ctx context.Context, doc commit.ID, w io.Writer) error {
+	return n.withDoc(ctx, "export document", doc, func(ctx context.Context, d *replica.Doc) error {
+		roots, err := d.Attachments(ctx)
+		if err != nil {
+			return err
+		}
+		if len(roots) == 0 {
+			return d.Export(ctx, w)
+		}
+
+		var history bytes.Buffer // its size precedes it
+		if err := d.Export(ctx, &history); err != nil {
+			return err
+		}
+		if roots, err = d.Attachments(ctx); err != nil { // an edit may have added one
+			return err
+		}
+		w = ctxio.Writer(ctx, w)
+		if err := archive.WriteBeforeAttachments(w, history.Bytes()); err != nil {
+			return err
+		}
+		return n.attachments.Export(ctx, w, roots)
+	})
+}
+
+// ImportDoc is replica.Replica.Import, and then stores the archive's attachments. If that fails, the document stays.
+func (n adapterAPI) ImportDoc(ctx context.Context, r io.Reader, name string) (*replica.Doc, error) {
+	docs, err := n.Docs()
+	if err != nil {
+		return nil, err
+	}
+	history, attachments := archive.Split(ctxio.Reader(ctx, r))
+	d, err := docs.Import(ctx, history, name)
+	if err != nil {
+		return nil, err
+	}
+
+	err = n.do(ctx, "store them", func(ctx context.Context) error {
+		roots, err := d.Attachments(ctx)
+		if err != nil {
+			return err
+		}
+		return n.attachments.Import(ctx, attachments, roots)
+	})
+	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, attach.ErrMalformed) {
+		err = fmt.Errorf("%w: %w", archive.ErrIncomplete, err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("document %s is imported, but not all its attachments: %w", d.ID(), err)
+	}
+	return d, nil
 }
 
 // withDoc runs f as a call of the node.

@@ -128,7 +128,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.openDownloads(ctx); err != nil {
 		return nil, err
 	}
-	if err := n.openAttachments(ctx, o.FetchAttachments); err != nil {
+	if err := n.openAttachments(ctx, o); err != nil {
 		return nil, err
 	}
 	if n.mfs, err = mfsroot.Open(ctx, n.collector, n.format2State(), n.readOnly); err != nil {

@@ -185,6 +185,10 @@ type Options struct {
 	// FetchAttachments fetches every attachment of every document in the background, not only when it is opened.
 	FetchAttachments bool
 
+	// FreeAttachments removes the attachments of a forgotten or dropped document in the background. By default they wait for
+	// [Node.GC].
+	FreeAttachments bool
+
 	// KeepFor makes the node a keeper: it stores and forwards, without their keys, the private documents that one of
 	// these devices has created or offers as an owner. See docs/guides/run-a-keeper.md.
 	KeepFor []peer.ID

@@ -190,7 +190,7 @@ func Open(ctx context.Context, dir string, o Options) (_ *App, err error) {
 	}
 	a.node, err = node.Open(ctx, node.Options{
 		Repo: dir, Network: o.Network, Listen: o.Listen, Bootstrap: o.Bootstrap, NoMDNS: o.NoMDNS, Internet: o.Internet,
-		FetchAttachments: o.FetchAttachments, AutoCompact: o.AutoCompact, Logger: o.Logger,
+		FetchAttachments: o.FetchAttachments, FreeAttachments: true, AutoCompact: o.AutoCompact, Logger: o.Logger,
 	})
 	if err != nil {
 		return nil, err
@@ -201,7 +201,8 @@ func Open(ctx context.Context, dir string, o Options) (_ *App, err error) {
 	return a, nil
 }
 
-// On returns an App on a node that the caller has opened and will close.
+// On returns an App on a node that the caller has opened and will close. Set its node.Options.FreeAttachments, or an
+// emptied trash frees its space only in a garbage collection.
 func On(n *node.Node) (*App, error) {
 	if n == nil {
 		return nil, lifetime.ErrZero

@@ -12,9 +12,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/app"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -254,4 +256,91 @@ func TestAnImportChangesNothingUnlessAllIsValid(t *testing.T) {
 			t.Fatalf("%s: the workspace has %v", name, docs)
 		}
 	}
+}
+
+type commentedPage struct {
+	Cards    app.List[Card]
+	Body     app.Text
+	Start    app.Cursor
+	Comments app.List[struct{ At app.Cursor }]
+	Ranges   []app.Cursor
+	Links    []string
+}
+
+// places returns the positions of a page's cursors, after an edit of its text.
+func places(ctx context.Context, d *app.Doc[commentedPage]) (list []int) {
+	update(ctx, d, func(p *commentedPage) { check(p.Body.Insert(p.Body.Len()-6, "a ")) })
+	p := must(d.Read(ctx)).Value
+	cursors := append([]app.Cursor{p.Start}, p.Ranges...)
+	for _, comment := range p.Comments.All() {
+		cursors = append(cursors, comment.At)
+	}
+	for _, c := range cursors {
+		list = append(list, must(d.Locate(ctx, c, "")).Runes)
+	}
+	return list
+}
+
+func TestStoredCursorsOutliveAnExportAndACopy(t *testing.T) {
+	ctx, ann := patient(t), device(t, "")
+	w := must(ann.CreateWorkspace(ctx, "acme"))
+	page := must(app.CreateIn[commentedPage](ctx, w, "plan"))
+	v := update(ctx, page, func(p *commentedPage) { check(p.Body.Append("Ship 🚀 on Friday")) })
+	start, day := must(page.Cursor(ctx, v, app.Runes, 0, "Body")), must(page.Cursor(ctx, v, app.Runes, 10, "Body"))
+	afterOn := day
+	afterOn.Left = true
+	update(ctx, page, func(p *commentedPage) {
+		p.Start, p.Ranges = start, []app.Cursor{afterOn, day}
+		p.Comments.Append(struct{ At app.Cursor }{day})
+		check(p.Body.Insert(0, "We: "))
+	})
+
+	dir := filepath.Join(t.TempDir(), "acme")
+	must(w.Export(ctx, dir, app.ExportOptions{}))
+	second := must(ann.CreateWorkspace(ctx, "second"))
+	must(second.Import(ctx, dir))
+	imported := must(app.LoadIn[commentedPage](ctx, second, "plan"))
+	inside, outside := must(app.CopyIn(ctx, w, imported, "copy")), must(app.Copy(ctx, page, "single"))
+	for _, d := range []*app.Doc[commentedPage]{page, imported, inside, outside} {
+		same(t, places(ctx, d), []int{4, 14, 16, 16})
+	}
+}
+
+func TestALinkToAMergedTwinOutlivesAnExport(t *testing.T) {
+	ctx, x := patient(t), newWiki(t)
+	x.bob.SetOnline(false)
+	links := []string{must(app.CreateIn[commentedPage](ctx, x.hers, "today")).ID(), must(app.CreateIn[commentedPage](ctx, x.his, "today")).ID()}
+	x.bob.SetOnline(true)
+	check(x.his.WaitDelivered(ctx))
+	must(x.hers.Merge(ctx, "today"))
+	update(ctx, must(app.CreateIn[commentedPage](ctx, x.hers, "home")), func(p *commentedPage) { p.Links = links })
+
+	dir := filepath.Join(t.TempDir(), "acme")
+	must(x.hers.Export(ctx, dir, app.ExportOptions{}))
+	second := must(x.ann.CreateWorkspace(ctx, "second"))
+	must(second.Import(ctx, dir))
+	today := must(app.LoadIn[commentedPage](ctx, second, "today")).ID()
+	same(t, must(must(app.LoadIn[commentedPage](ctx, second, "home")).Read(ctx)).Value.Links, []string{today, today})
+}
+
+func TestAPurgeFreesOnlyTheAttachmentsThatNoDocumentLists(t *testing.T) {
+	ctx, dir := patient(t), t.TempDir()
+	ann := device(t, dir)
+	w := must(ann.CreateWorkspace(ctx, "acme"))
+	copied, single := must(app.CreateIn[wikiPage](ctx, w, "copied")), must(app.CreateIn[wikiPage](ctx, w, "single"))
+	writeWikiPage(ctx, copied, "")
+	writeWikiPage(ctx, single, "")
+	must(app.CopyIn(ctx, w, copied, "copy"))
+	for _, name := range []string{"copied", "single"} {
+		check(w.Delete(ctx, name))
+	}
+	check(w.Purge(ctx, "copied", "single"))
+	check(ann.Close())
+
+	// The next start goes on where Close has interrupted it.
+	ann = device(t, dir)
+	testbed.Await(t, time.Minute, "the garbage to go", func() bool {
+		return must(ann.Node().GC(ctx, node.GCOptions{DryRun: true})).Removed == 0
+	})
+	hasPhoto(t, must(app.LoadIn[wikiPage](ctx, must(ann.Workspace(ctx, "acme")), "copy")))
 }

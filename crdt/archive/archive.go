@@ -5,7 +5,8 @@
 //
 // An archive is a self-contained, verifiable CARv1 that any IPFS tool can read. Its single root
 // and first block holds the signed heads ([commit.Heads]). A compacted document's base follows,
-// split into raw blocks, and then all commits, parents before children.
+// split into raw blocks, and then all commits, parents before children. A node adds the document's
+// attachments: see [WriteBeforeAttachments] and [Split].
 //
 // Invariant: Read returns a bounded amount of data, and each block hashes to its CID. Nothing
 // else is trusted: [crdt.Doc.Apply] rejects forged commits.

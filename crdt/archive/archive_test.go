@@ -8,13 +8,16 @@ import (
 	"io"
 	"runtime"
 	"testing"
+	"testing/iotest"
 
+	"github.com/ipfs/go-cid"
 	"github.com/ipld/go-car/v2"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	sections "github.com/p2pnode/p2pnode/internal/content/car"
 )
 
 // shelf is blocks in memory.
@@ -136,6 +139,47 @@ func TestRoundTrip(t *testing.T) {
 	}
 	if len(r.Roots) != 1 || r.Version != 1 || n != d.Len()+1 {
 		t.Errorf("go-car: version %d, roots %v, %d blocks", r.Version, r.Roots, n)
+	}
+}
+
+func TestAttachmentsFollowTheHistory(t *testing.T) {
+	d, blocks := sample(t)
+	history := written(t, d, blocks)
+	attached, err := block.New([]byte("ciphertext"), block.Prefix{Codec: cid.Raw})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := new(bytes.Buffer)
+	if err := errors.Join(archive.WriteBeforeAttachments(file, history), sections.WriteBlock(file, attached)); err != nil {
+		t.Fatal(err)
+	}
+	whole := file.Bytes()
+	if a, err := archive.Read(bytes.NewReader(whole)); err != nil || len(a.Blocks) != d.Len() {
+		t.Fatalf("Read does not stop at the attachments: %v", err)
+	}
+
+	oracle, err := car.NewBlockReader(bytes.NewReader(whole))
+	if err != nil || oracle.Version != 2 {
+		t.Fatalf("go-car does not read it as a CARv2: %v", err)
+	}
+
+	// Wherever the file is cut, only a whole part is accepted.
+	for size := range len(whole) + 1 {
+		first, rest := archive.Split(iotest.OneByteReader(bytes.NewReader(whole[:size])))
+		if _, err := archive.Read(first); (err == nil) != (size >= sections.HeaderSizeV2+len(history)) {
+			t.Fatalf("the history in %d bytes: %v", size, err)
+		}
+		found := 0
+		for b, err := range rest {
+			if err == nil && b.Cid() == attached.Cid() {
+				found++
+			} else if !errors.Is(err, archive.ErrMalformed) {
+				t.Errorf("%d bytes yield %v, %v", size, b.Cid(), err)
+			}
+		}
+		if (found == 1) != (size == len(whole)) {
+			t.Errorf("%d of %d bytes have %d attachments", size, len(whole), found)
+		}
 	}
 }
 

@@ -10,6 +10,8 @@
 //	session.go  reads blocks from the store, or from members
 //	fetch.go    fetches a whole attachment within its declared size
 //	policy.go   fetches all attachments of chosen documents in the background
+//	archive.go  writes and reads the attachments in a document's archive
+//	free.go     removes those of forgotten documents
 //
 // Invariant: a peer receives a block of an attachment, or its CID, only while it is a member or keeper of a document
 // on this node that lists the root. The DHT learns nothing.
@@ -47,6 +49,7 @@ type Options struct {
 
 	ReadOnly bool // nothing is recorded; default false
 	FetchAll bool // the attachments of all documents are fetched in the background; default: by each one's policy
+	Free     bool // RunFreeing removes the attachments of forgotten documents; default: they await a garbage collection
 }
 
 // Set is the attachments of a node. Its methods are safe for concurrent use, except Watch and Serve.
@@ -61,6 +64,7 @@ type Set struct {
 	host     host.Host // nil when offline, like exchange
 	exchange *exchange.Exchange
 	policy   *policy
+	released chan struct{} // a token when RunFreeing has work
 
 	writing sync.Mutex // held while a record is written; taken before mu
 
@@ -83,6 +87,7 @@ type listing struct {
 func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	s := &Set{o: o, roots: make(map[commit.ID]map[cid.Cid]struct{}), listings: make(map[access.Scope]*listing),
 		pending: make(map[commit.ID]pending), changed: make(chan struct{}), grants: make(map[peer.ID]map[access.Scope]grant)}
+	s.released = make(chan struct{}, 1)
 	s.requests = &reqresp.Protocol{Life: o.Life, RequestSize: commit.BlobRootSize, AnswerSize: 1,
 		Timeout: greetTime, AnswersPerPeerMax: answersPerPeerMax}
 	if s.ledger, err = retain.OpenLedger[record](ctx, o.State, o.ReadOnly, "/attachments", "/attachmentsummary"); err != nil {
@@ -175,6 +180,9 @@ func (s *Set) apply(c replica.AttachmentChange) {
 		}
 	}
 
+	if c.Forgotten && s.o.Free {
+		s.noteReleased(ctx, touched)
+	}
 	s.policy.review(c.Doc)
 	for _, f := range s.watchers {
 		f(c.Doc)

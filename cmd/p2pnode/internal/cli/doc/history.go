@@ -31,34 +31,36 @@ func docAtCommand(a *app) *cobra.Command {
 }
 
 func docExportCommand(a *app) *cobra.Command {
-	return a.docAt(env.Reads(), "export NAME FILE", "Export a document and its history as a CAR file; - is standard output", cobra.ExactArgs(2),
+	cmd := a.docAt(env.Reads(), "export NAME FILE", "Export a document and its history as a CAR file; - is standard output", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
-			if args[1] != "-" {
-				return a.exportDoc(cmd.Context(), b, args[0], args[1])
-			}
-			if env.IsTerminal(a.Stdout) {
+			if args[1] == "-" && env.IsTerminal(a.Stdout) {
 				return env.Usage("refusing to write an archive to a terminal: redirect the output to a file")
 			}
-			d, err := b.ExportDoc(cmd.Context(), args[0])
-			if err != nil {
+			missing, unlisted := env.GatherAttachments(cmd.Context(), b, args[0])
+			if err := a.exportDoc(cmd.Context(), b, args[0], args[1]); err != nil {
 				return err
 			}
-			defer d.Close()
-			if err := env.CopyTo(a.Stdout, d); err != nil {
+			if err := cmp.Or(unlisted, a.ReportMissing("the export", missing)); err != nil || args[1] == "-" {
 				return err
 			}
-			a.noteAttachments(cmd.Context(), b, args[0])
-			return nil
+			return a.End()
 		})
+	cmd.Long = "Write a document, its history and its attachments as one CAR file; - is standard output. The daemon first\n" +
+		"fetches the attachments that this node lacks. If one stays missing, it is named, and the exit code is 3."
+	return cmd
 }
 
-// exportDoc writes an archive to the file called name.
+// exportDoc writes an archive to the file called name, or for "-" to standard output.
 func (a *app) exportDoc(ctx context.Context, b *env.Backend, doc, name string) error {
 	d, err := b.ExportDoc(ctx, doc)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
+	if name == "-" {
+		return env.CopyTo(a.Stdout, d)
+	}
+
 	f, err := outfile.Create(name, outfile.Options{})
 	if err != nil {
 		return err
@@ -67,19 +69,7 @@ func (a *app) exportDoc(ctx context.Context, b *env.Backend, doc, name string) e
 	if err := env.CopyTo(f, d); err != nil {
 		return err
 	}
-	if err := f.Commit(); err != nil {
-		return err
-	}
-	a.noteAttachments(ctx, b, doc)
-	return a.End()
-}
-
-// noteAttachments tells the user that an archive lacks the document's attachments.
-func (a *app) noteAttachments(ctx context.Context, b *env.Backend, doc string) {
-	list, _ := b.Attachments(ctx, doc) // only a private document has any
-	if n := len(list.Attachments); n > 0 {
-		a.Note("not exported: %s; to keep them, use p2pnode backup, or save each with p2pnode doc cat", env.Count(n, "attachment"))
-	}
+	return f.Commit()
 }
 
 func docForgetCommand(a *app) *cobra.Command {
@@ -179,7 +169,8 @@ func docImportCommand(a *app) *cobra.Command {
 		})
 	cmd.Long = "Import an archive written by \"p2pnode doc export\" and print the document's ID; - reads standard\n" +
 		"input. If the document already exists, the missing commits are merged into it. A damaged or\n" +
-		"incomplete archive is rejected."
+		"incomplete history is rejected. The attachments are stored afterwards: if one is damaged, the\n" +
+		"command fails, but the document stays."
 	return cmd
 }
 

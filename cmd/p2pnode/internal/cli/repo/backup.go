@@ -1,12 +1,14 @@
 package repo
 
 import (
+	"cmp"
 	"context"
 	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
+	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -21,6 +23,8 @@ func backupCommand(a *app) *cobra.Command {
 		Long: "Copy the repo to the folder DIR, or to standard output as a tar archive. A backup contains\n" +
 			"blocks, pins, documents, denylists, settings and the private key, but only the paths of in-place files.\n" +
 			"Later runs copy only new data, and DIR remains a complete backup if a run is interrupted.\n\n" +
+			"The daemon first fetches the attachments that this node lacks. If one stays missing, it is named, and\n" +
+			"the exit code is 3.\n\n" +
 			"Each run verifies every block of the repo. If the repo is damaged, DIR keeps its good copies and\n" +
 			"the exit code is 7.\n\n" +
 			"\"p2pnode --repo DIR verify\" checks a backup, and \"p2pnode restore DIR\" restores it. Running a\n" +
@@ -40,6 +44,8 @@ func backupCommand(a *app) *cobra.Command {
 
 func (a *app) backup(ctx context.Context, b *env.Backend, to string, quick bool) error {
 	inPlace := a.noteInPlace(ctx, b)
+	missing, unlisted := gatherAttachments(ctx, b)
+	reportMissing := func() error { return cmp.Or(a.ReportMissing("the backup", missing), unlisted) }
 	m := a.StartMeter("backup")
 	defer m.End()
 	if to == "-" {
@@ -48,7 +54,12 @@ func (a *app) backup(ctx context.Context, b *env.Backend, to string, quick bool)
 			return err
 		}
 		defer d.Close()
-		return env.CopyTo(io.MultiWriter(a.Stdout, m), d)
+		err = env.CopyTo(io.MultiWriter(a.Stdout, m), d)
+		m.End()
+		if err != nil {
+			return err
+		}
+		return reportMissing()
 	}
 
 	// Tell the node which segments the folder already has, so that it sends only the others.
@@ -79,11 +90,34 @@ func (a *app) backup(ctx context.Context, b *env.Backend, to string, quick bool)
 	result := struct {
 		node.BackupResult
 		InPlace int `json:"in_place,omitempty"` // roots whose files the backup lacks
-	}{r, inPlace}
-	return a.Result(result, func() error {
+		// Missing lists the attachments that it lacks.
+		Missing []env.MissingAttachment `json:"missing,omitempty"`
+	}{r, inPlace, missing}
+	err = a.Result(result, func() error {
 		a.Note("backed up %s of blocks in %s (%d new)", env.Size(r.Bytes), env.Count(r.Segments, "file"), r.New)
 		return nil
 	})
+	return cmp.Or(err, reportMissing())
+}
+
+// gatherAttachments fetches the attachments of all documents, and returns those that are still missing. The error must not stop
+// the backup, which saves what it can.
+func gatherAttachments(ctx context.Context, b *env.Backend) ([]env.MissingAttachment, error) {
+	var docs []string
+	for d, err := range b.Docs(ctx) {
+		if err != nil { // the node has no documents, or the backup reports their damage
+			break
+		}
+		if d.Private && d.Damaged == "" {
+			docs = append(docs, cmp.Or(d.Name, d.ID))
+		}
+	}
+
+	missing, err := env.GatherAttachments(ctx, b, docs...)
+	if err != nil {
+		return missing, &control.Error{Code: control.CodePartial, Retryable: true, Message: "the backup is written, but may lack attachments: " + err.Error()}
+	}
+	return missing, nil
 }
 
 // noteInPlace reminds the user that a backup lacks the files of in-place roots, and returns the number of those.
