@@ -129,7 +129,24 @@ func (s *story) restorePage(who int, page commit.ID) {
 func (s *story) purgePage(who int, page commit.ID) {
 	if s.done(s.people[who].acme().Purge(s.ctx, page.String())) {
 		s.log("%d purges page%d", who, slices.Index(s.pages, page))
-		s.purged[page] = true
+		if s.role(who, who) >= commit.Manage { // any other has only discarded a spared copy
+			s.purged[page] = true
+		}
+	}
+}
+
+// discardSpared has the members purge the pages that have outlasted their time for unseen edits.
+func (s *story) discardSpared() {
+	for _, who := range s.members() {
+		for _, d := range must.Get(s.people[who].acme().Trash(s.ctx)) {
+			if !d.Spared {
+				continue
+			}
+			if !s.mayBeLost(d.ID) {
+				s.t.Errorf("%d has page%d as spared before its time", who, slices.Index(s.pages, d.ID))
+			}
+			s.purgePage(who, d.ID)
+		}
 	}
 }
 
@@ -267,8 +284,9 @@ func (s *story) mayBeLost(page commit.ID) bool {
 	return s.purged[page] || (deleted && time.Since(since) >= storyTrashTime)
 }
 
-// giveUpExpired has the owner force its pending pages, if all of them wait for expired edits.
+// giveUpExpired discards the spared pages, and has the owner force its pending ones, if all of them wait for expired edits.
 func (s *story) giveUpExpired(pending []replica.PendingDoc) {
+	s.discardSpared()
 	hasOtherCause := func(d replica.PendingDoc) bool { return d.Need == replica.NeedFetch || !s.awaitsExpired(d.ID) }
 	if len(pending) == 0 || slices.ContainsFunc(pending, hasOtherCause) {
 		return
@@ -324,6 +342,7 @@ func (s *story) isListed(who int, page commit.ID) bool {
 func (s *story) checkLife() {
 	if len(s.deleted) > 0 {
 		time.Sleep(2 * storyTrashTime)
+		s.discardSpared()
 	}
 	s.checkTwins()
 	if s.keeper != nil {
