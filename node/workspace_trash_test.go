@@ -92,7 +92,7 @@ func (n *teamNode) addPage(w *replica.Workspace, number int) {
 	}))
 }
 
-// A running repo has 36 MB of mostly sparse files. What remains beyond them is the history of the index, about 0.8 MB.
+// A running repo has 36 MB of mostly sparse files. What remains beyond them is the history of the index, about 0.95 MB.
 func TestExpiredPagesFreeTheirSpace(t *testing.T) {
 	testbed.Long(t)
 	const pages = 1000
