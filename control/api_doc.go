@@ -60,9 +60,10 @@ func (c *Client) MatchDocs(ctx context.Context, text string) iter.Seq2[Doc, erro
 	return items[Doc](ctx, c, "doc/ls", url.Values{"match": {text}})
 }
 
-// CreateDoc creates a document of version 1: see CreatePrivateDoc. The name may be empty.
-func (c *Client) CreateDoc(ctx context.Context, name string) (Doc, error) {
-	return post[Doc](ctx, c, "doc/create", url.Values{"name": {name}})
+// CreatePublicDoc creates a document of version 1, which any peer with its ID reads: see CreatePrivateDoc. The name may
+// be empty.
+func (c *Client) CreatePublicDoc(ctx context.Context, name string) (Doc, error) {
+	return post[Doc](ctx, c, "doc/create", url.Values{"name": {name}, "public": {"true"}})
 }
 
 // OpenDoc joins a document by ticket or ID. With a ticket, name is the optional local name. OpenDoc waits for the
@@ -126,16 +127,22 @@ func (s *server) docList(ctx context.Context, r *request, docs *replica.Replica)
 	return nil, nil
 }
 
+// docCreate creates a public document. It has no default, since a client that expects none would discard a recovery key.
 func (s *server) docCreate(ctx context.Context, r *request) (any, error) {
 	r.refusePrivate("doc/create-private")
+	public := r.flag("public")
 	if r.err != nil {
 		return nil, r.err
+	}
+	if !public {
+		return nil, &Error{Code: CodeUsage, Message: "create document: the request does not say whether it is public or private",
+			Hint: "use doc/create-private, or send public=true for a document that any peer with its ID reads; an older p2pnode command needs an upgrade"}
 	}
 	docs, err := s.node.Docs()
 	if err != nil {
 		return nil, err
 	}
-	d, err := docs.Create(ctx, r.text("name"))
+	d, err := docs.CreatePublic(ctx, r.text("name"))
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ func TestDamagedDoc(t *testing.T) {
 	c, end := open()
 	lost := make(map[ds.Key][]byte)
 	for _, name := range []string{"a", "b", "c"} {
-		d, err := c.CreateDoc(ctx, name)
+		d, err := c.CreatePublicDoc(ctx, name)
 		if err == nil {
 			_, err = c.SetDoc(ctx, control.DocPath{Doc: name, Path: "/k"}, "1")
 		}

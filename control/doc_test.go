@@ -11,7 +11,7 @@ import (
 // JSON spells < in six bytes, so this answer has 12 MiB.
 func TestLongTextIsReadBack(t *testing.T) {
 	c, at, want := newClient(t), control.DocPath{Doc: "book", Path: "/text"}, strings.Repeat("<", 2<<20)
-	if _, err := c.CreateDoc(t.Context(), at.Doc); err != nil {
+	if _, err := c.CreatePublicDoc(t.Context(), at.Doc); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.PutText(t.Context(), at, strings.NewReader(want)); err != nil {

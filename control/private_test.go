@@ -49,6 +49,17 @@ func TestRecoveryKeyStaysInTheClient(t *testing.T) {
 	}
 }
 
+func TestAPublicDocumentNeedsAChoice(t *testing.T) {
+	api := control.New(newNode(t), control.Options{})
+	for query, want := range map[string]string{"name=a": "public or private", "name=b&public=false": "public or private", "name=c&public=true": `"name":"c"`} {
+		w := httptest.NewRecorder()
+		api.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "http://localhost/api/v1/doc/create?"+query, nil))
+		if !strings.Contains(w.Body.String(), want) {
+			t.Errorf("%s: the answer is %s", query, w.Body)
+		}
+	}
+}
+
 func TestARequestForPrivacyIsNeverIgnored(t *testing.T) {
 	mux := http.NewServeMux() // a daemon that has only the routes of version 1
 	api := control.New(newNode(t), control.Options{})

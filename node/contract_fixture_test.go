@@ -88,7 +88,7 @@ func (f *fixture) backup() []byte {
 }
 
 func (f *fixture) newDoc(n *node.Node) *replica.Doc {
-	return must.Get(docs(f.t, n).Create(f.t.Context(), rand.Text()))
+	return must.Get(docs(f.t, n).CreatePublic(f.t.Context(), rand.Text()))
 }
 
 func (f *fixture) members() []replica.Member {

@@ -222,7 +222,7 @@ var baseMethods = []method{
 	{"replica.Replica.Block", 0, func(f *fixture) []any { return []any{f.head.Cid()} }},
 	{"replica.Replica.CatchUpProgress", reports, nil},
 	{"replica.Replica.Close", closes, nil},
-	{"replica.Replica.Create", 0, func(f *fixture) []any { return []any{rand.Text(), f.members()} }},
+	{"replica.Replica.CreatePublic", 0, func(f *fixture) []any { return []any{rand.Text(), f.members()} }},
 	{"replica.Replica.Docs", 0, nil},
 	{"replica.Replica.Forget", 0, func(f *fixture) []any { return []any{f.newDoc(f.n).Name()} }},
 	{"replica.Replica.Import", 0, func(f *fixture) []any { return []any{f.docArchive(), rand.Text()} }},

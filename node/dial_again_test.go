@@ -75,7 +75,7 @@ func dialRequests() map[string]dialRequest {
 			return second(receive(t, guest, given.String()))
 		},
 		"join a document": func(t *testing.T, owner, guest *node.Node, obstruct func(peer.AddrInfo) peer.AddrInfo) error {
-			must.Get(docs(t, owner).Create(t.Context(), "notes"))
+			must.Get(docs(t, owner).CreatePublic(t.Context(), "notes"))
 			given := must.Get(owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Role: commit.Write}))
 			given.Peer = obstruct(given.Peer)
 			return second(guest.JoinDoc(t.Context(), given, ""))

@@ -16,7 +16,7 @@ import (
 // A document of version 1 leaves its gossip topic and joins it again, and the exchange withholds its commits meanwhile.
 func TestDocsGoOfflineAndComeBack(t *testing.T) {
 	a, b := online(t, node.Options{}), online(t, node.Options{})
-	da, err := docs(t, a).Create(t.Context(), "notes")
+	da, err := docs(t, a).CreatePublic(t.Context(), "notes")
 	if err != nil {
 		t.Fatal(err)
 	}

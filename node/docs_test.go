@@ -56,7 +56,7 @@ func eventually(t *testing.T, d *replica.Doc, want string) {
 // other block.
 func TestDocs(t *testing.T) {
 	a, b := online(t, node.Options{Repo: t.TempDir()}), online(t, node.Options{})
-	da, err := docs(t, a).Create(t.Context(), "notes")
+	da, err := docs(t, a).CreatePublic(t.Context(), "notes")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestDocsSurviveReopening(t *testing.T) {
 		}
 		r := docs(t, n)
 		if i == 0 {
-			if _, err := r.Create(t.Context(), "notes"); err != nil {
+			if _, err := r.CreatePublic(t.Context(), "notes"); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -135,7 +135,7 @@ func BenchmarkDocUpdate(b *testing.B) {
 		how    string
 	}{{1, (*replica.Doc).Update, "alone"}, {64, (*replica.Doc).Update, "alone"}, {64, (*replica.Doc).Gather, "gathered"}} {
 		people := c.people
-		d, err := r.Create(b.Context(), fmt.Sprint("by", people, c.how))
+		d, err := r.CreatePublic(b.Context(), fmt.Sprint("by", people, c.how))
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -166,7 +166,7 @@ func BenchmarkDocLoad(b *testing.B) {
 	const commits = 10_000
 	repo := b.TempDir()
 	key := online(b, node.Options{Repo: repo})
-	d, err := docs(b, key).Create(b.Context(), "notes")
+	d, err := docs(b, key).CreatePublic(b.Context(), "notes")
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -231,7 +231,7 @@ func TestDocsJoinWithoutOwner(t *testing.T) {
 		return n
 	}
 	owner, member, late := join(), join(), join()
-	d, err := docs(t, owner).Create(t.Context(), "notes")
+	d, err := docs(t, owner).CreatePublic(t.Context(), "notes")
 	if err != nil {
 		t.Fatal(err)
 	}

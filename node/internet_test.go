@@ -141,7 +141,7 @@ func TestInternetDocumentSyncsAfterRestarts(t *testing.T) {
 		_, err := open(n).Update(t.Context(), func(tx *crdt.Tx) error { tx.Set(key, 1); return nil })
 		must.Succeed(t, err)
 	}
-	_, err := docs(t, owner).Create(t.Context(), "notes")
+	_, err := docs(t, owner).CreatePublic(t.Context(), "notes")
 	must.Succeed(t, err)
 	given, err := owner.ShareDoc(t.Context(), "notes", node.DocShareOptions{Role: commit.Write, Internet: true})
 	must.Succeed(t, err)

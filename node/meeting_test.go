@@ -15,7 +15,7 @@ func TestStrangersWithADocument(t *testing.T) {
 	ctx := t.Context()
 	hub := online(t, node.Options{})
 	a, b := online(t, node.Options{Bootstrap: hub.Addrs()}), online(t, node.Options{Bootstrap: hub.Addrs()})
-	da, err := docs(t, a).Create(ctx, "notes")
+	da, err := docs(t, a).CreatePublic(ctx, "notes")
 	if err != nil {
 		t.Fatal(err)
 	}

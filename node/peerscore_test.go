@@ -119,7 +119,7 @@ func TestGarbage(t *testing.T) {
 			return func(ctx context.Context, i byte) error { return publish(ctx, []byte{i}) }
 		},
 		"commits": func(t *testing.T, n *node.Node, h host.Host) sending {
-			d, err := docs(t, n).Create(t.Context(), "notes")
+			d, err := docs(t, n).CreatePublic(t.Context(), "notes")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -22,7 +22,7 @@ func BenchmarkSyncedCommits(b *testing.B) {
 			defer n.Close()
 			docs, err := n.Docs()
 			for i := 0; i < c.docs && err == nil; i++ {
-				_, err = docs.Create(b.Context(), fmt.Sprint("doc", i))
+				_, err = docs.CreatePublic(b.Context(), fmt.Sprint("doc", i))
 			}
 			if err != nil {
 				b.Fatal(err)

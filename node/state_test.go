@@ -42,7 +42,7 @@ func TestLostStateIsReported(t *testing.T) {
 // writeDoc makes a document whose edits each hold its name.
 func writeDoc(t *testing.T, n *node.Node, name string, edits int) *replica.Doc {
 	t.Helper()
-	d, err := docs(t, n).Create(t.Context(), name)
+	d, err := docs(t, n).CreatePublic(t.Context(), name)
 	for i := 0; i < edits && err == nil; i++ {
 		_, err = d.Update(t.Context(), func(tx *crdt.Tx) error { tx.Set("key", fmt.Sprint(name, i)); return nil })
 	}

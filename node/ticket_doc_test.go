@@ -13,7 +13,7 @@ import (
 // A document's ticket names its network. From another one it opens while the issuer answers, and else says which to join.
 func TestDocTicketOfAnotherNetwork(t *testing.T) {
 	ctx, issuer := t.Context(), online(t, node.Options{Network: "family"})
-	if _, err := must.Get(issuer.Docs()).Create(ctx, "notes"); err != nil {
+	if _, err := must.Get(issuer.Docs()).CreatePublic(ctx, "notes"); err != nil {
 		t.Fatal(err)
 	}
 	ticket := must.Get(replica.ParseTicket(must.Get(issuer.ShareDoc(ctx, "notes", node.DocShareOptions{})).String()))

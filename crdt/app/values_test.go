@@ -166,7 +166,7 @@ func TestUnknownFieldsAndWrongTypesSurvive(t *testing.T) {
 
 func TestPlainDocumentsAreReadable(t *testing.T) {
 	ctx, a := patient(t), device(t, "")
-	raw := must(must(a.Node().Docs()).Create(ctx, "old"))
+	raw := must(must(a.Node().Docs()).CreatePublic(ctx, "old"))
 	must(raw.Update(ctx, func(tx *crdt.Tx) error {
 		tx.Members("Words").Add("a")
 		tx.Map("ByName").Map("x").Set("Title", "t")

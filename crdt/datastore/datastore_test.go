@@ -42,7 +42,7 @@ func person(t *testing.T, n byte) *replica.Replica {
 func pair(t *testing.T) (mine, theirs *replica.Doc) {
 	t.Helper()
 	a, b := person(t, 1), person(t, 2)
-	mine, err := a.Create(t.Context(), "store", replica.Member{Author: b.Author(), Role: commit.Write})
+	mine, err := a.CreatePublic(t.Context(), "store", replica.Member{Author: b.Author(), Role: commit.Write})
 	if err != nil {
 		t.Fatal(err)
 	}

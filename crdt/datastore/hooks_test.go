@@ -30,7 +30,7 @@ func TestHooks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		a, b := person(t, 1), person(t, 2)
-		mine, err := a.Create(ctx, "store", replica.Member{Author: b.Author(), Role: commit.Write})
+		mine, err := a.CreatePublic(ctx, "store", replica.Member{Author: b.Author(), Role: commit.Write})
 		must.Succeed(t, err)
 		before := open(t, mine, datastore.Options{})
 		must.Succeed(t, before.Put(ctx, ds.NewKey("/old/1"), []byte("one")))

@@ -59,7 +59,7 @@ func TestBatchAfterFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	doc, err := r.Create(ctx, "")
+	doc, err := r.CreatePublic(ctx, "")
 	if err != nil {
 		t.Fatal(err)
 	}

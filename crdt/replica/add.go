@@ -28,9 +28,10 @@ type Member struct {
 	Role   commit.Role
 }
 
-// Create creates a document with a local name, which may be "". This replica's author is a
-// manager, and members have their roles from the first commit.
-func (r *Replica) Create(ctx context.Context, name string, members ...Member) (*Doc, error) {
+// CreatePublic creates a document of version 1, which is not encrypted: any peer that learns its ID reads it, even after
+// a removal. See [Replica.CreatePrivate] for one that only members read. The name is local, and may be "". This replica's
+// author is a manager, and members have their roles from the first commit.
+func (r *Replica) CreatePublic(ctx context.Context, name string, members ...Member) (*Doc, error) {
 	if err := r.alive(); err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ func alone(t *testing.T, n byte, store ds.Batching) *replica.Replica {
 
 func createAlone(t *testing.T, r *replica.Replica, members ...replica.Member) *replica.Doc {
 	t.Helper()
-	d, err := r.Create(t.Context(), "notes", members...)
+	d, err := r.CreatePublic(t.Context(), "notes", members...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -144,7 +144,7 @@ func TestInviteOffline(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	d, err := r.Create(t.Context(), "notes")
+	d, err := r.CreatePublic(t.Context(), "notes")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func TestClosed(t *testing.T) {
 			}
 			return last
 		}
-		all["Replica.Create"] = func() error { _, err := a.Create(l.ctx, "more"); return err }
+		all["Replica.CreatePublic"] = func() error { _, err := a.CreatePublic(l.ctx, "more"); return err }
 		all["Replica.Open"] = func() error { _, err := a.Open(l.ctx, "notes"); return err }
 		all["Replica.Open unknown"] = func() error { _, err := a.Open(l.ctx, "unknown"); return err }
 		all["Replica.Join"] = func() error { _, err := a.Join(l.ctx, ticket, ""); return err }

@@ -206,7 +206,7 @@ func (p *person) open(nameOrID string) *replica.Doc {
 
 func (p *person) create(name string, members ...replica.Member) *replica.Doc {
 	p.l.t.Helper()
-	d, err := p.Create(p.l.ctx, name, members...)
+	d, err := p.CreatePublic(p.l.ctx, name, members...)
 	if err != nil {
 		p.l.t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ func ExampleDoc_Undo() {
 		panic(err)
 	}
 	defer r.Close()
-	d, err := r.Create(ctx, "notes")
+	d, err := r.CreatePublic(ctx, "notes")
 	if err != nil {
 		panic(err)
 	}
@@ -84,7 +84,7 @@ func ExampleReplica_Import() {
 		panic(err)
 	}
 	defer b.Close()
-	notes, err := a.Create(ctx, "notes")
+	notes, err := a.CreatePublic(ctx, "notes")
 	if err != nil {
 		panic(err)
 	}
@@ -121,7 +121,7 @@ func TestUndoOfMuch(t *testing.T) {
 			t.Fatal(err)
 		}
 		if restart == 0 {
-			d, err := r.Create(ctx, "notes")
+			d, err := r.CreatePublic(ctx, "notes")
 			if err != nil {
 				t.Fatal(err)
 			}

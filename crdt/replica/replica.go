@@ -1,7 +1,7 @@
 // Package replica stores CRDT documents on disk and syncs them with peers. Package crdt defines the data types and
 // how they merge; this package adds durability, the network and invitations.
 //
-// A node provides a [Replica]; [Open] builds one over any datastore. [Replica.Create] makes a document, [Doc.Update]
+// A node provides a [Replica]; [Open] builds one over any datastore. [Replica.CreatePrivate] makes a document, [Doc.Update]
 // edits it durably, and [Doc.View] and [Doc.Watch] read it. [Doc.Share] issues a ticket, which a peer passes to
 // [Replica.Join]. In such a document, of version 1, roles limit writing, and any peer with its ID may read.
 //

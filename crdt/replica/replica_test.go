@@ -94,7 +94,7 @@ func TestRestart(t *testing.T) {
 		if _, err := again.Open(l.ctx, "other"); !errors.Is(err, replica.ErrUnknown) {
 			t.Errorf("open what is not there: got %v", err)
 		}
-		if _, err := again.Create(l.ctx, "notes"); !errors.Is(err, replica.ErrName) {
+		if _, err := again.CreatePublic(l.ctx, "notes"); !errors.Is(err, replica.ErrName) {
 			t.Errorf("take a name twice: got %v", err)
 		}
 	})

@@ -24,7 +24,7 @@ func TestTicketIsSecret(t *testing.T) {
 		} {
 			_, parse := replica.ParseTicket(strings.NewReplacer("p2pdoc", "2pdoc", "P2PDOC", "2PDOC").Replace(text))
 			_, open := a.Open(l.ctx, text)
-			_, create := a.Create(l.ctx, text)
+			_, create := a.CreatePublic(l.ctx, text)
 			_, id := replica.ParseID(text)
 			for i, err := range []error{parse, open, create, id, a.Forget(l.ctx, text)} {
 				if err == nil || strings.Contains(strings.ToLower(err.Error()), hidden) {

@@ -78,8 +78,8 @@ func begin(ctx context.Context, ann, bob *person) (before []commit.ID, err error
 	if err := errors.Join(ann.open(ctx, false), bob.open(ctx, false)); err != nil {
 		return nil, err
 	}
-	// Log reads the operations of raw commits, which needs version 1: a private document encrypts them.
-	if ann.account.doc, err = ann.account.docs.Create(ctx, "account"); err != nil {
+	// Log reads the operations of raw commits, which needs a public document: a private document encrypts them.
+	if ann.account.doc, err = ann.account.docs.CreatePublic(ctx, "account"); err != nil {
 		return nil, err
 	}
 	if err := ann.account.Deposit(ctx, 100); err != nil {

@@ -22,7 +22,7 @@ func inBubble(t *testing.T, f func(t *testing.T, c *Cache, create func() *replic
 		must.Succeed(t, err)
 		defer r.Close()
 		f(t, new(Cache), func() *replica.Doc {
-			doc, err := r.Create(t.Context(), "")
+			doc, err := r.CreatePublic(t.Context(), "")
 			must.Succeed(t, err)
 			return doc
 		})

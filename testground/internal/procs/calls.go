@@ -164,7 +164,7 @@ func (d *Daemon) Repeated() uint64 {
 
 // WriteDoc creates a document with one commit for each value, whose key is its index, and returns a reader's ticket.
 func (d *Daemon) WriteDoc(ctx context.Context, name string, values []string) (ticket string, err error) {
-	if _, err := d.api.CreateDoc(ctx, name); err != nil {
+	if _, err := d.api.CreatePublicDoc(ctx, name); err != nil {
 		return "", err
 	}
 	for i, v := range values {

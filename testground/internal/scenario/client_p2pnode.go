@@ -128,7 +128,7 @@ func (o ours) WriteDoc(ctx context.Context, name string, values []string) (ticke
 	if err != nil {
 		return "", err
 	}
-	d, err := docs.Create(ctx, name)
+	d, err := docs.CreatePublic(ctx, name)
 	if err != nil {
 		return "", err
 	}

@@ -27,7 +27,7 @@ func (e *editing) begin(ctx context.Context, peers []*sim.Peer) error {
 	if e.private {
 		return e.beginPrivate(ctx, all)
 	}
-	d, err := all[0].Create(ctx, "", members[1:]...)
+	d, err := all[0].CreatePublic(ctx, "", members[1:]...)
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func newPolluter(ctx context.Context, kind string, honest []*sim.Peer) (*pollute
 		if err != nil {
 			return nil, err
 		}
-		doc, err := docs.Create(ctx, "what others forge")
+		doc, err := docs.CreatePublic(ctx, "what others forge")
 		if err != nil {
 			return nil, err
 		}

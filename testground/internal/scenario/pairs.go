@@ -200,7 +200,7 @@ func (p *pair) open(ctx context.Context, s *side) error {
 		s.doc, err = docs.Open(ctx, p.id.String())
 		return err
 	}
-	if s.doc, err = docs.Create(ctx, p.name); err == nil {
+	if s.doc, err = docs.CreatePublic(ctx, p.name); err == nil {
 		p.id = s.doc.ID()
 	}
 	return err

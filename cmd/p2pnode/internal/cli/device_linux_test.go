@@ -25,7 +25,7 @@ func TestGetToDevice(t *testing.T) {
 	}
 	program("--repo", repo, "init")
 	_, cid, _ := program("--repo", repo, "add", "-q", file)
-	program("--repo", repo, "doc", "create", "notes")
+	program("--repo", repo, "doc", "create", "--public", "notes")
 	for _, args := range [][]string{{"get", strings.TrimSpace(cid), "-o", null}, {"doc", "export", "notes", null}} {
 		if code, _, stderr := program(append([]string{"--repo", repo}, args...)...); code != 0 {
 			t.Errorf("%v: exit %d: %s", args, code, stderr)

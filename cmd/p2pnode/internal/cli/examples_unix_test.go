@@ -30,7 +30,7 @@ func exampleSetup(command string) []string {
 		noDaemon = `P2PNODE_REPO=p2pnode init --repo ../repo`
 		stranger = `PEER=p2pnode init --repo ../other > /dev/null; p2pnode id --repo ../other`
 		pinned   = `p2pnode pin add --with-private CID` // an earlier example may have shared the same folder
-		create   = `p2pnode doc create notes`
+		create   = `p2pnode doc create --public notes`
 		commit   = `COMMIT=p2pnode doc set notes /title Trip`
 	)
 	switch command {
@@ -70,7 +70,7 @@ func exampleSetup(command string) []string {
 		home, _ := filepath.Abs("../../../../kubo/testdata") // the copy fails as well
 		return []string{`cp -R '` + home + `'/* ..`, noDaemon}
 	case "doc open":
-		return []string{`TICKET=p2pnode --repo "$REMOTE" doc share "$(p2pnode --repo "$REMOTE" doc create "d$$")" --role write | tee ticket.txt`}
+		return []string{`TICKET=p2pnode --repo "$REMOTE" doc share "$(p2pnode --repo "$REMOTE" doc create --public "d$$")" --role write | tee ticket.txt`}
 	case "doc rm", "doc forget":
 		return []string{noDaemon, create, commit}
 	case "doc edit":
@@ -136,11 +136,11 @@ func startExampleNodes(t *testing.T) *shell {
 		`MULTIADDR=p2pnode --repo "$REMOTE" id | sed -n 2p`,
 		`CID=p2pnode --repo "$REMOTE" add -q photos`,
 		`TICKET=p2pnode --repo "$REMOTE" share -q --name minutes.pdf report.pdf`,
-		`p2pnode --repo "$REMOTE" doc create plan`,
+		`p2pnode --repo "$REMOTE" doc create --public plan`,
 		`AUTHOR_KEY=p2pnode --repo "$REMOTE" doc writers plan | cut -d ' ' -f 1`,
 	)
 	sh.startDaemon(`p2pnode daemon --bootstrap MULTIADDR`)
-	sh.run(`p2pnode peers connect MULTIADDR`, `p2pnode doc create notes`, `COMMIT=p2pnode doc set notes /title Trip`)
+	sh.run(`p2pnode peers connect MULTIADDR`, `p2pnode doc create --public notes`, `COMMIT=p2pnode doc set notes /title Trip`)
 	return sh
 }
 

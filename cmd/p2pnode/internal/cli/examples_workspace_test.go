@@ -15,7 +15,7 @@ func workspaceExampleSetup(command string) []string {
 		return []string{served, `p2pnode doc get acme/plan || p2pnode workspace add acme plan`}
 	}
 	if command == "doc copy" {
-		return append(acme, `p2pnode doc create notes`, `p2pnode workspace add acme plan`)
+		return append(acme, `p2pnode doc create --public notes`, `p2pnode workspace add acme plan`)
 	}
 	sub, ok := strings.CutPrefix(command, "workspace")
 	if !ok {

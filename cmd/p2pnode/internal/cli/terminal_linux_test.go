@@ -25,7 +25,7 @@ func TestControlCharactersAreEscaped(t *testing.T) {
 	t.Setenv(env.RepoVar, t.TempDir())
 	var cid strings.Builder
 	run([]string{"add", "-q", "-"}, strings.NewReader(text), &cid, io.Discard)
-	program("doc", "create", "notes")
+	program("doc", "create", "--public", "notes")
 	program("doc", "set", "notes", "/"+controls, text)
 
 	for _, content := range [][]string{{"cat", strings.TrimSpace(cid.String())}, {"doc", "get", "notes", "/" + controls}} {

@@ -39,7 +39,7 @@ func TestMembersMeetByRelay(t *testing.T) {
 		}
 		return external.LastLine(out)
 	}
-	doc(owner, "create", "notes")
+	doc(owner, "create", "--public", "notes")
 	doc(owner, "set", "notes", "/count", "1")
 	doc(guest, "open", doc(owner, "share", "notes", "--role", "write"), "--name", "notes")
 	if err := guest.Stop(); err != nil {

@@ -73,7 +73,7 @@ func page(i int) (path, text string) {
 
 // writeDoc creates a document of about size bytes.
 func writeDoc(ctx context.Context, at commander, size int) error {
-	_, err := at.Command(ctx, "doc", "create", docName)
+	_, err := at.Command(ctx, "doc", "create", "--public", docName)
 	for i := 0; i < size/pageSize && err == nil; i++ {
 		path, text := page(i)
 		_, err = at.Command(ctx, "doc", "set", docName, path, text)

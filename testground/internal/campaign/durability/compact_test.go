@@ -93,7 +93,7 @@ func compactDoc(repo string) error {
 		return err
 	}
 	if len(r.Docs()) == 0 {
-		if _, err := r.Create(ctx, docName); err != nil {
+		if _, err := r.CreatePublic(ctx, docName); err != nil {
 			return err
 		}
 	}

@@ -36,7 +36,7 @@ const (
 func TestKillDocs(t *testing.T) {
 	count, rnd := replayable(t, 4, 200)
 	partner := openDocs(t, node.Options{Repo: filepath.Join(t.TempDir(), "partner"), Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
-	pd, err := partner.docs.Create(t.Context(), docName)
+	pd, err := partner.docs.CreatePublic(t.Context(), docName)
 	if err != nil {
 		t.Fatal(err)
 	}

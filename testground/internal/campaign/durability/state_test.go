@@ -77,7 +77,7 @@ func fillState(t *testing.T, end string) (c *durability.Campaign, repo string) {
 			t.Fatal(err)
 		}
 	}
-	run("doc", "create", "notes")
+	run("doc", "create", "--public", "notes")
 	for life := range stateLives {
 		daemon(t, c)
 		shared := filepath.Join(c.Dir, fmt.Sprint("shared", life))

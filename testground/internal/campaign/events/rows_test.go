@@ -63,7 +63,7 @@ var rows = []row{
 	{name: "web upload", prefixes: []string{"/p2pnode/web-upload/"}, begin: openTunnel},
 	{name: "gossip", prefixes: []string{"/meshsub/", "/floodsub/", "/p2pnode/internet/meshsub/"}, begin: publish},
 	{name: "document", prefixes: []string{"/p2pnode/crdt/sync/1", "/p2pnode/crdt/hello/"}, begin: func(w *world) func() request {
-		return edit(w, must.Get(w.server.docs.Create(w.ctx, "notes")))
+		return edit(w, must.Get(w.server.docs.CreatePublic(w.ctx, "notes")))
 	}},
 	{name: "private document", prefixes: []string{"/p2pnode/crdt/sync/2"}, begin: func(w *world) func() request {
 		return edit(w, w.server.createPrivate("notes", replica.NewRecoveryKey()))

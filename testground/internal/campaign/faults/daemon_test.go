@@ -55,7 +55,7 @@ func (t *trial) wantService(a *api) {
 		return c.Failed && damaging
 	})
 	a.call("POST add?no-pin=true", "a write after the fault")
-	a.call("POST doc/create?name=later", "")
+	a.call("POST doc/create?name=later&public=true", "")
 	if a.err != nil && !mayStop {
 		t.report(outage, "the running daemon takes no write: %v", a.err)
 	}

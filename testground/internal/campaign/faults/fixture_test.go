@@ -38,7 +38,7 @@ func newAgedFixture(m machine) snapshot {
 	m.Do("add", "in/album", "in/old.txt")
 	m.Do("add", "--no-pin", "in/garbage.txt")
 	m.Do("share", "in/secret.txt")
-	m.Do("doc", "create", "notes")
+	m.Do("doc", "create", "--public", "notes")
 	m.Do("doc", "set", "notes", "/title", "Lisbon")
 	m.Do("doc", "create", "--private", "diary")
 	m.Do("doc", "set", "diary", "/title", "Monday")

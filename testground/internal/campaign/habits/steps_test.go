@@ -57,7 +57,7 @@ func (w *world) play() {
 	maker := pick(w, w.releases...).byUser()
 	w.tell("%s makes %s", maker.name, first.dir)
 	w.act(first, maker, func() error {
-		_, err := w.run(maker, first.dir, "", "doc", "create", "notes")
+		_, err := w.run(maker, first.dir, "", maker.createPublic("notes")...)
 		return errors.Join(err, w.add(first, maker))
 	})
 
@@ -383,7 +383,7 @@ func (w *world) cleanFullDisk(r *repo) bool {
 	draft := fmt.Sprint("draft", w.next())
 	w.tell("%s makes a document in %s", writer.name, r.dir)
 	made := w.act(r, writer, func() error {
-		_, err := w.run(writer, r.dir, "", "doc", "create", draft)
+		_, err := w.run(writer, r.dir, "", writer.createPublic(draft)...)
 		return err
 	})
 	if made {
@@ -434,7 +434,7 @@ func (w *world) saveLargeText(r *repo) bool {
 	book := fmt.Sprint("book", w.next())
 	w.tell("%s saves a large text in %s", writer.name, r.dir)
 	w.act(r, writer.byUser(), func() error {
-		if _, err := w.run(writer.byUser(), r.dir, "", "doc", "create", book); err != nil {
+		if _, err := w.run(writer.byUser(), r.dir, "", writer.createPublic(book)...); err != nil {
 			return err
 		}
 		if writer.isEarlier() {

@@ -37,6 +37,14 @@ const thisCode = "this code"
 
 func (r release) isEarlier() bool { return r.name != thisCode }
 
+// createPublic returns the arguments that create a public document, which is the default of the earlier releases.
+func (r release) createPublic(name string) []string {
+	if r.isEarlier() {
+		return []string{"doc", "create", name}
+	}
+	return []string{"doc", "create", "--public", name}
+}
+
 // installReleases copies the binaries to where the user may run them. This code comes last.
 func installReleases(t *testing.T) (all []release) {
 	dir := openTempDir(t)

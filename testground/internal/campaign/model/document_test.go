@@ -20,7 +20,7 @@ func (w *world) createDocument() {
 	defer cancel()
 	docs, err := w.owner.node.Docs()
 	must(err, "open the owner's documents")
-	d, err := docs.Create(ctx, documentName)
+	d, err := docs.CreatePublic(ctx, documentName)
 	must(err, "create the document")
 	w.noteCommit("the document's ID", d.ID())
 	invitation, err := d.Share(ctx, commit.Write)

@@ -99,7 +99,7 @@ func (h *household) checkJoin(manager, source *device, key string) *device {
 func restoreAllDevices(m *member, _ *file) {
 	h := m.newHousehold()
 	defer h.close()
-	plain, err := documentsOf(h.laptop.Node).Create(m.ctx(), "")
+	plain, err := documentsOf(h.laptop.Node).CreatePublic(m.ctx(), "")
 	must(err, "create a document of version 1")
 	t, err := plain.Share(m.ctx(), commit.Read)
 	must(err, "share it")

@@ -9,20 +9,21 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 )
 
-const privateHelp = "With --private, the document is end-to-end encrypted, only members sync it, and a removal holds.\n" +
-	"This device owns it. Its recovery key is printed once: on standard error, even with --quiet, or as\n" +
-	"recovery_key with --json. Store the key offline: it reads the document and replaces its owners.\n" +
-	"--recovery uses an existing key instead, given by its card (see \"p2pnode doc recovery-key\")."
+const privateHelp = "A private document is end-to-end encrypted, only members sync it, and a removal holds. This device\n" +
+	"owns it. Its recovery key is printed once: on standard error, even with --quiet, or as recovery_key\n" +
+	"with --json. Store the key offline: it reads the document and replaces its owners. --recovery uses\n" +
+	"an existing key instead, given by its card (see \"p2pnode doc recovery-key\")."
 
-// privateFlags choose the version of a new document.
+// privateFlags say whether a new document is private, and under which recovery key.
 type privateFlags struct {
 	private  bool
 	recovery string // a card
 }
 
+// register adds the flags. The present value of private is its default.
 func (f *privateFlags) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.private, "private", false, "encrypt the document, and print its recovery key")
-	cmd.Flags().StringVar(&f.recovery, "recovery", "", "with --private: use the recovery key with this `CARD` instead of a new one")
+	cmd.Flags().BoolVar(&f.private, "private", f.private, "encrypt the document, and print its recovery key")
+	cmd.Flags().StringVar(&f.recovery, "recovery", "", "for a private document: use the recovery key with this `CARD` instead of a new one")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		switch given := cmd.Flags().Changed("recovery"); {
 		case given && !f.private:
@@ -51,23 +52,29 @@ func (a *app) created(d control.PrivateDoc, err error) error {
 }
 
 func docCreateCommand(a *app) *cobra.Command {
-	var f privateFlags
-	cmd := a.docNew("create NAME", "Create a document and print its ID", cobra.ExactArgs(1),
+	f := privateFlags{private: true}
+	var public bool
+	cmd := a.docNew("create NAME", "Create a private or public document, and print its ID", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
-			if f.private {
+			switch {
+			case public && (f.recovery != "" || (f.private && cmd.Flags().Changed("private"))):
+				return env.Usage("--public excludes --private and --recovery")
+			case !public && !f.private:
+				return env.Usage("a document that is not private needs --public")
+			case !public:
 				return a.created(b.CreatePrivateDoc(cmd.Context(), args[0], f.recovery))
 			}
-			d, err := b.CreateDoc(cmd.Context(), args[0])
+			d, err := b.CreatePublicDoc(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			a.Note("any peer that learns this document's ID can read it, even after a removal; for an encrypted document, add --private")
+			a.Note("any peer that learns this document's ID can read it, even after a removal")
 			return a.Result(d, func() error { return a.Println(d.ID) })
 		})
-	cmd.Long = "Create a document and print its ID.\n\n" + privateHelp + "\n\n" +
-		"Without --private, the document has version 1, which older releases also sync. It is not encrypted,\n" +
-		"and any peer that learns its ID can read it."
+	cmd.Long = "Create a document and print its ID. It is private unless you add --public.\n\n" + privateHelp + "\n\n" +
+		"A public document is not encrypted. Any peer that learns its ID can read it, even after a removal."
 	f.register(cmd)
+	cmd.Flags().BoolVar(&public, "public", false, "do not encrypt the document: any peer with its ID reads it")
 	return cmd
 }
 
@@ -91,8 +98,8 @@ func docForkCommand(a *app) *cobra.Command {
 		})
 	cmd.Long = "Create a document from the content of another and print its ID. With HEAD commits, the copy\n" +
 		"starts from that version. The copy has no history, and this node is its only member.\n\n" + privateHelp + "\n\n" +
-		"A private fork migrates a document of version 1, or changes a recovery key. The copy of a private\n" +
-		"document must be private too.\n\n" +
+		"The copy is private only with --private, which a private document needs. That makes a public\n" +
+		"document private, or changes a recovery key.\n\n" +
 		"A fork also recovers edits that a removed manager has voided: \"p2pnode doc ls\" prints the\n" +
 		"command, with the heads of the saved version."
 	f.register(cmd)

@@ -54,7 +54,7 @@ func docRecoveryKeyCommand(a *app) *cobra.Command {
 		Long: "Generate a recovery key and print it. No node stores it: keep it offline. It reads each document that\n" +
 			"names it, and replaces lost or stolen owners: see \"p2pnode doc recover\".\n\n" +
 			"With --card, print the public card of an existing key instead. One key serves many documents if each is\n" +
-			"made with \"p2pnode doc create --private --recovery CARD\".",
+			"made with \"p2pnode doc create --recovery CARD\".",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := refuseKeyArgs(append(args, file)...); err != nil {
 				return err
@@ -78,7 +78,7 @@ func docRecoveryKeyCommand(a *app) *cobra.Command {
 			key := replica.NewRecoveryKey()
 			out.Key, out.Card = key.String(), key.Card().String()
 			return a.Result(out, func() error {
-				a.Note("store this key offline; to use it: p2pnode doc create --private NAME --recovery %s", out.Card)
+				a.Note("store this key offline; to use it: p2pnode doc create NAME --recovery %s", out.Card)
 				return a.Println(out.Key)
 			})
 		},

@@ -16,7 +16,7 @@ func TestTypingAppliesToTheVersionThatWasShown(t *testing.T) {
 	defer n.Close()
 	docs, err := n.Docs()
 	must.Succeed(t, err)
-	doc, err := docs.Create(ctx, "notes")
+	doc, err := docs.CreatePublic(ctx, "notes")
 	must.Succeed(t, err)
 	d, path := documents{n, new(doccache.Cache)}, []string{"cards", "$list", "id", "value", "body"}
 	insert := func(s string) {

@@ -109,7 +109,7 @@ func catchUpOurs(ctx context.Context, hosts [2]host.Host, commits int) (r result
 		running.Go(func() { _ = replicas[i].Run(ctx) }) // likewise
 	}
 	synctest.Wait()
-	d, err := replicas[0].Create(ctx, docName)
+	d, err := replicas[0].CreatePublic(ctx, docName)
 	if err != nil {
 		return r, err
 	}

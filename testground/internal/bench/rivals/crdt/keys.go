@@ -80,7 +80,7 @@ func (w keyWork) save(ctx context.Context) (r result, err error) {
 	if err != nil {
 		return r, err
 	}
-	d, err := s.Create(ctx, docName)
+	d, err := s.CreatePublic(ctx, docName)
 	if err != nil {
 		return r, errors.Join(err, s.end())
 	}

@@ -90,7 +90,7 @@ func openDoc(ctx context.Context, store ds.Batching) (keyed, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := r.Create(ctx, docName)
+	d, err := r.CreatePublic(ctx, docName)
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}

@@ -34,7 +34,7 @@ func (w work) save(ctx context.Context) (result, error) {
 	}
 	r.Fine = fine.Bytes
 	err = withDocs(ctx, w.file, func(docs *replica.Replica) error {
-		d, err := docs.Create(ctx, docName)
+		d, err := docs.CreatePublic(ctx, docName)
 		if err != nil {
 			return err
 		}

@@ -132,7 +132,7 @@ func (w work) persist(ctx context.Context) (result, error) {
 		defer func() { err = errors.Join(err, os.RemoveAll(repo)) }()
 		err = withDocs(ctx, repo, func(docs *replica.Replica) error {
 			start := time.Now()
-			d, err := docs.Create(ctx, docName)
+			d, err := docs.CreatePublic(ctx, docName)
 			if err == nil {
 				err = typeAhead(ctx, d, w.tr)
 			}

@@ -93,7 +93,7 @@ func (s *site) create(ctx context.Context, private bool) (*replica.Doc, error) {
 	if private {
 		return s.CreatePrivate(ctx, docName, replica.PrivateOptions{Recovery: cardOf(recoveryKey)})
 	}
-	return s.Create(ctx, docName)
+	return s.CreatePublic(ctx, docName)
 }
 
 // typeCommits makes one Update of every so many transactions.

@@ -85,7 +85,8 @@ function showRecoveryKey(title, key) {
 }
 
 onSubmit("create", async () => {
-  const d = await post(at("doc-private").checked ? "doc/create-private" : "doc/create", { name: at("doc-name").value.trim() });
+  const name = at("doc-name").value.trim();
+  const d = await (at("doc-private").checked ? post("doc/create-private", { name }) : post("doc/create", { name, public: true }));
   at("doc-name").value = "";
   at("doc-private").checked = true;
   if (d.recovery_key) await showRecoveryKey(titleOf(d), d.recovery_key);
