@@ -3,7 +3,7 @@ package app
 import "context"
 
 // OwnNewDocs makes the workspace's owners own the documents that members create once they have heard of this call. Removing
-// their creators then needs no recovery key. Call it right after [App.CreateWorkspace] to cover all documents.
+// their creators then needs no recovery key. Only a workspace from release 0.6 or earlier needs the call.
 //
 // It needs the role Owner, and cannot be undone. Members and keepers of release 0.5.0 get no such document until they are
 // upgraded.
@@ -11,7 +11,7 @@ func (w *Workspace) OwnNewDocs(ctx context.Context) error { return w.space.OwnNe
 
 // Ownership says who owns the documents of a workspace.
 type Ownership struct {
-	// OwnsNew means that an owner has called [Workspace.OwnNewDocs].
+	// OwnsNew means that the workspace's owners own new documents: see [Workspace.OwnNewDocs].
 	OwnsNew bool
 	// Owned lists the documents on this device for which the removal of an ordinary member will need the recovery key.
 	Owned []WorkspaceDoc

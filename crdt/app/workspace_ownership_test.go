@@ -6,22 +6,18 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
 
-func TestOnlyEarlierPagesNeedTheRecoveryKey(t *testing.T) {
+func TestTheCreatorOfAPageIsRemovedWithoutTheRecoveryKey(t *testing.T) {
 	ctx, x := patient(t), newWiki(t)
-	earlier := must(app.CreateIn[wikiPage](ctx, x.his, "earlier"))
-	check(x.hers.OwnNewDocs(ctx))
+	must(app.CreateIn[wikiPage](ctx, x.his, "plan"))
 	x.deliver(t)
-	must(app.CreateIn[wikiPage](ctx, x.his, "later"))
-	x.deliver(t)
+	if o := must(x.hers.Ownership(ctx)); !o.OwnsNew || len(o.Owned) > 0 {
+		t.Errorf("the ownership is %+v", o)
+	}
 
-	owned := []app.WorkspaceDoc{{ID: earlier.ID(), Name: "earlier"}}
-	same(t, must(x.hers.Ownership(ctx)), app.Ownership{OwnsNew: true, Owned: owned})
-
-	pending := must(x.hers.Remove(ctx, x.bob.Device(), app.RemoveOptions{})).Pending
-	if len(pending) != 1 || pending[0].ID != earlier.ID() || pending[0].Need != app.NeedKey {
+	if pending := must(x.hers.Remove(ctx, x.bob.Device(), app.RemoveOptions{})).Pending; len(pending) > 0 {
 		t.Errorf("the removal leaves %+v", pending)
 	}
-	later := must(app.LoadIn[wikiPage](ctx, x.hers, "later"))
-	update(ctx, later, func(p *wikiPage) { p.Name = "Ann's" })
-	same(t, must(later.Read(ctx)).Value.Name, "Ann's")
+	plan := must(app.LoadIn[wikiPage](ctx, x.hers, "plan"))
+	update(ctx, plan, func(p *wikiPage) { p.Name = "Ann's" })
+	same(t, must(plan.Read(ctx)).Value.Name, "Ann's")
 }

@@ -74,7 +74,7 @@ func TestWorkspaceIsLeftOnceItsAttachmentsAreFetched(t *testing.T) {
 	file := must(must(app.LoadIn[Card](x.ctx, x.ann, "plan")).OpenAttachment(x.ctx, blob))
 	must(io.ReadAll(file))
 	check(file.Close())
-	if left := must(x.bob.Leave(x.ctx, app.LeaveOptions{})); !left.Asked || len(left.Owned) != 1 {
+	if left := must(x.bob.Leave(x.ctx, app.LeaveOptions{})); !left.Asked || len(left.Owned) > 0 {
 		t.Errorf("Bob has left with %+v", left)
 	}
 }

@@ -43,3 +43,8 @@ func (w *Workspace) Forge(ctx context.Context, f func(*crdt.Tx)) error {
 func (w *Workspace) ForgetIndex(ctx context.Context) error {
 	return w.index.replica.forget(ctx, w.index)
 }
+
+// CreateEarlierWorkspace creates a workspace as release 0.6 does: its members own the documents that they create.
+func (r *Replica) CreateEarlierWorkspace(ctx context.Context, name string, o PrivateOptions) (*Workspace, error) {
+	return r.createIndex(ctx, name, o)
+}

@@ -64,8 +64,21 @@ func entryOf(d WorkspaceDoc) spaces.Entry { return spaces.Entry(d) }
 func exportEntry(e spaces.Entry) WorkspaceDoc { return WorkspaceDoc(e) }
 
 // CreateWorkspace creates a workspace, which this device owns. The name is local, like a document's, and may be "".
-// Removing a member who has created a document takes the recovery key, unless [Workspace.OwnNewDocs] came first.
+// Its owners own the documents that members create, as after [Workspace.OwnNewDocs].
 func (r *Replica) CreateWorkspace(ctx context.Context, name string, o PrivateOptions) (*Workspace, error) {
+	w, err := r.createIndex(ctx, name, o)
+	if err != nil {
+		return nil, err
+	}
+	ctx = context.WithoutCancel(ctx) // the workspace exists, and must not stay without the notice
+	if err := w.OwnNewDocs(ctx); err != nil {
+		return nil, errors.Join(err, w.Forget(ctx))
+	}
+	return w, nil
+}
+
+// createIndex creates a workspace whose index has only its first commit.
+func (r *Replica) createIndex(ctx context.Context, name string, o PrivateOptions) (*Workspace, error) {
 	if err := r.alive(); err != nil {
 		return nil, err
 	}
@@ -144,7 +157,7 @@ func (w *Workspace) Docs(ctx context.Context) (list []WorkspaceDoc, err error) {
 }
 
 // Create adds a document, which all members get. It needs the write role, and no network. The name may be ""; the error
-// is [ErrName] if it is taken. This device owns the document, but see [Workspace.OwnNewDocs].
+// is [ErrName] if it is taken. The workspace's owners own it, but see [Workspace.OwnNewDocs].
 func (w *Workspace) Create(ctx context.Context, name string) (d *Doc, err error) {
 	created, err := w.inner.Create(ctx, name)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // OwnNewDocs makes the workspace's owners own the documents that members create once they have heard of this call. Removing
-// their creators then needs no recovery key. Call it before the first invitation to cover all documents.
+// their creators then needs no recovery key. Only a workspace from release 0.6 or earlier needs the call.
 //
 // It cannot be undone, and members and keepers of release 0.5.0 get no such document until they are upgraded. The error is
 // [crdt.ErrRole] unless this device is an owner.
@@ -32,7 +32,7 @@ func (w *Workspace) OwnNewDocs(ctx context.Context) error {
 
 // Ownership says who owns the documents of a workspace.
 type Ownership struct {
-	// OwnsNew means that an owner has called [Workspace.OwnNewDocs].
+	// OwnsNew means that the workspace's owners own new documents: see [Workspace.OwnNewDocs].
 	OwnsNew bool
 	// Owned lists the documents on this device, deleted ones too, that a member owns who is no owner of the workspace.
 	// That member's removal will need the recovery key.

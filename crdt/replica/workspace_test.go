@@ -24,7 +24,7 @@ func inOffice(t *testing.T, bob, cem commit.Role, f func(t *testing.T, o *office
 	inLab(t, func(l *lab) {
 		o := &office{lab: l, key: replica.NewRecoveryKey()}
 		o.ann, o.bob, o.cem = l.trio()
-		must.Get(o.ann.CreateWorkspace(l.ctx, "acme", replica.PrivateOptions{Recovery: o.key.Card()}))
+		must.Get(o.ann.CreateEarlierWorkspace(l.ctx, "acme", replica.PrivateOptions{Recovery: o.key.Card()}))
 		o.ann.add("plan")
 		o.admit(o.bob, bob)
 		o.admit(o.cem, cem)

@@ -406,10 +406,7 @@ func (p pair) members() {
 	ann.Eval(`void (window.confirm = () => true)`)
 	ann.click(`$("#member-list button")`)
 	ann.See(names, []string{"Ann (you)"})
-	ann.See(`$("#settle").hidden`, false) // Bob has added a board
-	ann.Look("key")
-	ann.enter(`$("#key")`, ann.process.printed)
-	ann.See(`$("#settle").hidden`, true)
+	ann.See(`$("#settle").hidden`, true) // Bob has added a board, which the workspace owns
 	ann.Press("Escape")
 	bob.status("removed")
 	bob.load("Page.reload", object{})

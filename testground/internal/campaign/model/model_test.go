@@ -92,7 +92,6 @@ func TestStories(t *testing.T) {
 		{"a workspace outlives its repo", "owner workspace-visit; owner backup; owner workspace-kill; owner gc; owner recover; owner link-unlink; owner workspace-visit; owner archive; owner recover-tar; owner restore; owner workspace-kill"},
 		{"a deleted page returns, and then goes", "owner workspace-trash; holder workspace-trash"},
 		{"pages are merged, imported and copied", "owner workspace-merge; owner workspace-import"},
-		{"a workspace owns its pages", "owner workspace-trash-owned; owner workspace-leave-owned; owner workspace-take-over-owned; owner workspace-merge-owned; owner workspace-import-owned"},
 		{"a writer leaves, and a founder hands over", "owner workspace-leave; owner workspace-take-over"},
 		{"attachments are kept and restored", "owner attach; owner kill; owner evict; holder get-attachment 0; holder gc; holder backup; holder recover; owner backup; owner forget-attachment 0; owner gc; owner get-attachment 0; owner open-backup; owner verify"},
 		{"a keeper follows a compaction and a rollback", "owner attach; owner keep 0; owner backup; owner compact 0; owner recover; owner keep 0; owner unkeep 0"},

@@ -25,33 +25,20 @@ const firmTitle = "The firm"
 // workspaceLifeOperations returns the rows of operations for the later life of a workspace.
 func workspaceLifeOperations() []operation {
 	both := []string{owner, holder}
-	var rows []operation
-	for _, pages := range []ownership{byCreators, byWorkspace} {
-		row := func(name string, story func(*firm)) operation {
-			return operation{name + string(pages), 1, both, nil, func(m *member, _ *file) {
-				f := m.newFirm(pages)
-				defer f.close()
-				story(f)
-			}}
-		}
-		rows = append(rows, row("workspace-trash", trashPage), row("workspace-leave", leaveFirm), row("workspace-take-over", takeOverFirm),
-			row("workspace-merge", mergePages), row("workspace-import", importPages))
+	row := func(name string, story func(*firm)) operation {
+		return operation{name, 2, both, nil, func(m *member, _ *file) {
+			f := m.newFirm()
+			defer f.close()
+			story(f)
+		}}
 	}
-	return rows
+	return []operation{row("workspace-trash", trashPage), row("workspace-leave", leaveFirm), row("workspace-take-over", takeOverFirm),
+		row("workspace-merge", mergePages), row("workspace-import", importPages)}
 }
-
-// ownership says who owns a firm's new pages. It ends the name of an operation.
-type ownership string
-
-const (
-	byCreators  ownership = ""
-	byWorkspace ownership = "-owned"
-)
 
 // firm is a workspace of a founder and a writer, with a keeper. The writer has created its page, which has an attachment.
 type firm struct {
 	*household
-	pages                   ownership
 	founder, writer, keeper *device
 	page                    commit.ID
 	key                     string // of the writer's edit
@@ -59,17 +46,14 @@ type firm struct {
 	content                 []byte // of the attachment
 }
 
-func (m *member) newFirm(pages ownership) *firm {
-	f := &firm{pages: pages, household: &household{visit: visit{member: m}, first: len(m.devices)}, content: randomBytes(m.next(), 3000)}
+func (m *member) newFirm() *firm {
+	f := &firm{household: &household{visit: visit{member: m}, first: len(m.devices)}, content: randomBytes(m.next(), 3000)}
 	f.founder, f.writer = f.newDevice(node.Options{Repo: m.newPath("founder")}), f.newDevice(node.Options{Repo: m.newPath("writer")})
 	f.keeper = f.newDevice(node.Options{Repo: m.newPath("keeper"), KeepFor: []peer.ID{f.founder.ID()}})
 
 	w, err := documentsOf(f.founder.Node).CreateWorkspace(m.ctx(), workspaceName, replica.PrivateOptions{Recovery: replica.RecoveryKey{}.Card()})
 	must(err, "create a workspace")
 	m.addKeeper(w.Index(), f.keeper)
-	if pages == byWorkspace {
-		must(w.OwnNewDocs(m.ctx()), "have the workspace own its pages")
-	}
 	t, err := w.Index().Share(m.ctx(), commit.Write)
 	must(err, "share the workspace")
 	f.writer.join(t, workspaceName)
@@ -168,9 +152,8 @@ func trashPage(f *firm) {
 func leaveFirm(f *firm) {
 	f.founder.kill()
 	must(f.spaceOf(f.writer).WaitKept(f.ctx()), "wait for the keeper")
-	owned := map[ownership]int{byCreators: 1, byWorkspace: 0}[f.pages]
 	left, err := f.spaceOf(f.writer).Leave(f.ctx(), replica.LeaveOptions{})
-	if err != nil || !left.Asked || len(left.Owned) != owned {
+	if err != nil || !left.Asked || len(left.Owned) > 0 {
 		violate(operationsSucceed, "the writer leaves with %v: %v", left, err)
 	}
 	f.checkDropped("left", f.writer)
@@ -182,7 +165,7 @@ func leaveFirm(f *firm) {
 	if former, err := f.spaceOf(f.founder).FormerMembers(f.ctx()); err != nil || len(former) != 1 {
 		violate(removalHolds, "the former members are %v: %v", former, err)
 	}
-	if pending, err := f.spaceOf(f.founder).Pending(f.ctx()); err != nil || len(pending) != owned {
+	if pending, err := f.spaceOf(f.founder).Pending(f.ctx()); err != nil || len(pending) > 0 {
 		violate(removalHolds, "the removal leaves %v: %v", pending, err)
 	}
 	f.checkPage(f.founder)

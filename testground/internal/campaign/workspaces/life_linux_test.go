@@ -30,7 +30,6 @@ type team struct {
 	members     []*member // of this code, the owner first
 	old, keeper *member
 	key         string
-	ownsNew     bool
 	pages       map[string]*page // in use, by name
 	count       int              // of the names and notes so far
 }
@@ -51,9 +50,6 @@ func TestLife(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			x := newTeam(t, binary, seed)
 			steps := slices.Repeat([]func(*member){x.mergeTwins, x.deletePage, x.copyPage, x.importPage, x.restoreBackup, x.retitle}, 2)
-			if seed%2 == 1 {
-				steps = append(steps, x.ownNew)
-			}
 			for _, i := range x.rand.Perm(len(steps)) {
 				steps[i](x.members[x.rand.IntN(len(x.members))])
 				x.check()
@@ -95,7 +91,7 @@ func (x *team) next(kind string) string {
 
 func (x *team) anyName() string { return slices.Sorted(maps.Keys(x.pages))[x.rand.IntN(len(x.pages))] }
 
-func (x *team) delegates(m *member) bool { return x.ownsNew && m != x.members[0] && m != x.old }
+func (x *team) delegates(m *member) bool { return m != x.members[0] && m != x.old }
 
 func (x *team) create(m *member, name string) *page {
 	p := &page{id: m.run("workspace", "add", "acme", name), delegated: x.delegates(m)}
@@ -187,12 +183,6 @@ func (x *team) retitle(m *member) {
 	for _, other := range x.members {
 		other.awaitOutput(title, "workspace", "title", "acme")
 	}
-}
-
-func (x *team) ownNew(*member) {
-	x.members[0].run("workspace", "own-new", "acme")
-	x.retitle(x.members[0]) // a member with the title has the notice
-	x.ownsNew = true
 }
 
 func (x *team) leave() {

@@ -117,7 +117,7 @@ func TestScale(t *testing.T) {
 	t.Logf("the same after %.0f s of rest: %d MB", time.Since(began).Seconds(), largest())
 }
 
-// TestRelease has a device of release 0.4.0 read and write a document, across the removal of its creator, and then its own.
+// TestRelease has a device of release 0.4.0 read and write a document, across the removal of a writer, and then its own.
 func TestRelease(t *testing.T) {
 	if *releaseFlag == "" {
 		t.Skip("needs -workspaces.0.4.0")
@@ -126,7 +126,7 @@ func TestRelease(t *testing.T) {
 	ann, bob, old := start(t, binary), start(t, binary), start(t, *releaseFlag)
 	key := must.Get(ann.CreateWorkspace(ctx, "acme", "")).RecoveryKey
 	bob.join(ann.ticket(), "acme")
-	bob.add("plan")
+	ann.add("plan") // that release reads no document that a writer creates
 	old.join(ann.ticket(), "acme")
 	must.Get(ann.SettleWorkspace(ctx, "acme", "", false))
 	old.join(must.Get(ann.InviteCard(ctx, "acme/plan", old.card(), control.InviteOptions{Role: "write"})).Ticket, "plan")

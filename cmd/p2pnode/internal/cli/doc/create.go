@@ -44,7 +44,7 @@ func (a *app) created(d control.PrivateDoc, err error) error {
 		a.Warn("recovery key of %s: %s", cmp.Or(d.Name, d.ID), d.RecoveryKey)
 	}
 	if d.RecoveryKey != "" && d.Workspace {
-		a.Note("store the recovery key offline: it is shown only once, removals need it, and anyone who has it can read all documents and replace their owners")
+		a.Note("store the recovery key offline: it is shown only once, and anyone who has it can read all documents and replace their owners")
 	} else if d.RecoveryKey != "" {
 		a.Note("store the recovery key offline: it is shown only once, and anyone who has it can read the document and replace its owners")
 	}

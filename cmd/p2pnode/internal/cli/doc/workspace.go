@@ -46,17 +46,17 @@ func workspaceCreateCommand(a *app) *cobra.Command {
 				return a.created(index, err)
 			}
 
-			// The workspace exists now, so its recovery key is printed in any case.
+			// A daemon of release 0.6 must be told. The workspace exists now, so its recovery key is printed in any case.
 			if err := b.OwnNewInWorkspace(cmd.Context(), index.ID); err != nil {
 				return cmp.Or(a.created(index, nil), fmt.Errorf("the workspace was created, but needs \"p2pnode workspace own-new\": %w", err))
 			}
 			return a.created(index, nil)
 		})
 	cmd.Long = "Create a workspace, which this device owns, and print its ID. The recovery key is printed once: on\n" +
-		"standard error, or as recovery_key with --json. You need it to remove a member who owns a\n" +
-		"document. Anyone with a copy can read all documents, future ones too, and take the workspace over."
+		"standard error, or as recovery_key with --json. You need it to replace an owner. Anyone with a copy\n" +
+		"can read all documents, future ones too, and take the workspace over."
 	cmd.Flags().StringVar(&card, "recovery", "", "use the recovery key with this `CARD` instead of a new one")
-	cmd.Flags().BoolVar(&ownNew, "own-new", false, "own the documents that members create, which release 0.5.0 then cannot read")
+	cmd.Flags().BoolVar(&ownNew, "own-new", false, "own the documents that members create, as every new workspace does")
 	return cmd
 }
 

@@ -15,7 +15,8 @@ func workspaceOwnNewCommand(a *app) *cobra.Command {
 		})
 	cmd.Long = "Make the workspace's owners own the documents that members create from now on, so that removing their\n" +
 		"creators needs no recovery key. Only an owner can do this, and it cannot be undone. Members and keepers\n" +
-		"of release 0.5.0 get no such document until they are upgraded."
+		"of release 0.5.0 get no such document until they are upgraded. Only a workspace from release 0.6\n" +
+		"or earlier needs this command."
 	return cmd
 }
 
