@@ -164,7 +164,11 @@ func (in typing) apply(root *docvalue.Node) (*docvalue.Node, error) {
 	if old != nil && old.Type() != docvalue.Text {
 		return nil, refusal(control.Pointer(in.Path)+" holds a value that is not a text", "copy what you typed into a text with another key")
 	}
-	text := old.WithText(mergeTyped(in.Base, in.Text, old.String()))
+	a := first
+	if in.Version == "" {
+		a = repeated
+	}
+	text := old.WithText(mergeTyped(in.Base, in.Text, old.String(), a))
 	return docvalue.Patch(root, []docvalue.Op{{Action: docvalue.Set, Path: path, Value: text}}, 0)
 }
 

@@ -24,12 +24,20 @@ func splices(a, b string) (list []splice) {
 	return list
 }
 
+// An attempt says whether the stored text may have some of an editor's typing already.
+type attempt int
+
+const (
+	first    attempt = iota
+	repeated         // the answer to an earlier one was lost
+)
+
 // merge combines two edits of base as a document combines concurrent commits: every insertion stays, and what
-// either side deleted is gone. Of two insertions at one place, one that begins the other is dropped, so that
-// repeating an edit whose answer was lost doubles nothing.
-func merge(base, mine, theirs string) string {
+// either side deleted is gone. In a repeated attempt, of two insertions at one place, one that begins the other is
+// dropped, so that nothing doubles. In a first one they are two people's, however alike.
+func merge(base, mine, theirs string, a attempt) string {
 	all := append(splices(base, theirs), splices(base, mine)...)
-	slices.SortStableFunc(all, func(a, b splice) int { return cmp.Or(a.From-b.From, a.To-b.To) })
+	slices.SortStableFunc(all, func(x, y splice) int { return cmp.Or(x.From-y.From, x.To-y.To) })
 
 	// end is the offset in base up to which bytes have been copied or deleted. Two splices of the same range are twins,
 	// and the sort has made them adjacent.
@@ -37,7 +45,7 @@ func merge(base, mine, theirs string) string {
 	last, end := splice{From: -1}, 0
 	for _, s := range all {
 		out.WriteString(base[end:max(end, s.From)])
-		switch twin := s.From == last.From && s.To == last.To; {
+		switch twin := a == repeated && s.From == last.From && s.To == last.To; {
 		case twin && strings.HasPrefix(last.Text, s.Text): // already written
 		case twin:
 			out.WriteString(strings.TrimPrefix(s.Text, last.Text))
@@ -70,8 +78,8 @@ func browserSplices(a, b string) []splice {
 func asTyped(text string) string { return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text) }
 
 // mergeTyped is merge for a base and an edit from a textarea. The result ends its lines as most of stored does.
-func mergeTyped(base, typed, stored string) string {
-	merged := merge(asTyped(base), asTyped(typed), asTyped(stored))
+func mergeTyped(base, typed, stored string, a attempt) string {
+	merged := merge(asTyped(base), asTyped(typed), asTyped(stored), a)
 	if 2*strings.Count(stored, "\r\n") > strings.Count(stored, "\n") {
 		return strings.ReplaceAll(merged, "\n", "\r\n")
 	}

@@ -11,8 +11,14 @@ func TestMergeTyped(t *testing.T) {
 		"repeated":               {"a ", "a long word", "a long", "a long word"},
 		"CRLF":                   {"a\nb\nc\n", "a\nc\nd\n", "a\r\nb\r\nc\r\n", "a\r\nc\r\nd\r\n"},
 	} {
-		if got := mergeTyped(c.base, c.typed, c.stored); got != c.want {
+		if got := mergeTyped(c.base, c.typed, c.stored, repeated); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+func TestTwoPeopleTypeTheSameLetters(t *testing.T) {
+	if got, want := mergeTyped("milk", "milk\n- ", "milk\n- tea", first), "milk\n- tea\n- "; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -8,6 +8,16 @@ import { h } from "./dom.js";
 const savePause = 700; // milliseconds from a keystroke to its commit
 const retryPause = 3000; // milliseconds
 
+// selectionAfter returns where a selection is after a peer's splice. It never takes in the peer's text, which the next
+// key would replace, whereas setRangeText would select all of it. So a selection that the splice cuts becomes a caret.
+function selectionAfter({ from, to, text }, start, end) {
+  const growth = text.length - (to - from);
+  if (end <= from) return [start, end];
+  if (start >= to) return [start + growth, end + growth];
+  const caret = Math.max(end, to) + growth;
+  return [caret, caret];
+}
+
 export class Editor {
   area;
   loaded = false;
@@ -58,8 +68,12 @@ export class Editor {
   }
 
   #apply(splices) {
-    const { scrollTop } = this.area;
-    for (const s of splices.toReversed()) this.area.setRangeText(s.text, s.from, s.to, "preserve");
+    const { scrollTop, selectionDirection } = this.area;
+    for (const s of splices.toReversed()) {
+      const [start, end] = selectionAfter(s, this.area.selectionStart, this.area.selectionEnd);
+      this.area.setRangeText(s.text, s.from, s.to);
+      this.area.setSelectionRange(start, end, selectionDirection);
+    }
     this.area.scrollTop = scrollTop;
     this.#base = this.area.value;
     this.loaded = true;
