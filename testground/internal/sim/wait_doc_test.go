@@ -38,7 +38,7 @@ func (p pair) write(at *node.Node, pages int) (last commit.ID) {
 
 // invite makes a document at a node, and returns a ticket to write in it.
 func (p pair) invite(at *node.Node, pages int) (replica.Ticket, commit.ID) {
-	d, err := p.docs(at).Create(p.Context(), "notes")
+	d, err := p.docs(at).CreatePublic(p.Context(), "notes")
 	must.Succeed(p, err)
 	last := p.write(at, pages)
 	ticket, err := d.Share(p.Context(), commit.Write)
