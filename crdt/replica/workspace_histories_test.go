@@ -152,7 +152,7 @@ func (s *story) begin(l *lab) {
 		s.people = append(s.people, s.person(n+1, s.options()))
 	}
 	members := []commit.Grant{grantTo(2, commit.Manage), grantTo(3, commit.Write), grantTo(4, commit.Write)}
-	must.Get(s.people[0].CreateEarlierWorkspace(s.ctx, "acme", replica.PrivateOptions{Recovery: s.key.Card(), Members: members}))
+	must.Get(s.people[0].CreateWorkspace(s.ctx, "acme", replica.PrivateOptions{Recovery: s.key.Card(), Members: members}))
 	if s.dice.IntN(4) == 0 {
 		s.hireKeeper()
 	}

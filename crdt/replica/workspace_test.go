@@ -24,7 +24,7 @@ func inOffice(t *testing.T, bob, cem commit.Role, f func(t *testing.T, o *office
 	inLab(t, func(l *lab) {
 		o := &office{lab: l, key: replica.NewRecoveryKey()}
 		o.ann, o.bob, o.cem = l.trio()
-		must.Get(o.ann.CreateEarlierWorkspace(l.ctx, "acme", replica.PrivateOptions{Recovery: o.key.Card()}))
+		must.Get(o.ann.CreateWorkspace(l.ctx, "acme", replica.PrivateOptions{Recovery: o.key.Card()}))
 		o.ann.add("plan")
 		o.admit(o.bob, bob)
 		o.admit(o.cem, cem)
@@ -36,6 +36,12 @@ func inOffice(t *testing.T, bob, cem commit.Role, f func(t *testing.T, o *office
 
 func (o *office) admit(p *person, role commit.Role) {
 	must.Get(p.Join(o.ctx, pastedTicket(o.ann.acme().Index().Share(o.ctx, role)), "acme"))
+}
+
+// CreateWorkspace creates the earlier kind, whose members own their documents. It has every state of a new one, which
+// follows from it by OwnNewDocs, and also the removals that wait for the recovery key.
+func (p *person) CreateWorkspace(ctx context.Context, name string, o replica.PrivateOptions) (*replica.Workspace, error) {
+	return p.CreateEarlierWorkspace(ctx, name, o)
 }
 
 func (p *person) acme() *replica.Workspace { return must.Get(p.Workspace(p.l.ctx, "acme")) }
