@@ -37,9 +37,9 @@ func (m *member) workspace() *replica.Workspace {
 	return w
 }
 
-// visitWorkspace has a guest join, read everything and add a document. halfway happens during the guest's removal,
-// before the recovery key has acted.
-func visitWorkspace(halfway func(*member, *file)) func(*member, *file) {
+// visitWorkspace has a guest join, read everything and add a document. afterwards follows the guest's removal, which
+// needs no recovery key.
+func visitWorkspace(afterwards func(*member, *file)) func(*member, *file) {
 	return func(m *member, _ *file) {
 		v := m.newVisit()
 		defer v.guest.Close()
@@ -53,19 +53,12 @@ func visitWorkspace(halfway func(*member, *file)) func(*member, *file) {
 
 		_, pending, err := m.workspace().Remove(m.ctx(), v.guestDocs.Author(), replica.WorkspaceRemoveOptions{})
 		must(err, "remove the guest from the workspace")
-		if len(pending) != 1 || pending[0].Name != name {
+		if len(pending) > 0 {
 			violate(removalHolds, "the removal of the creator of %s leaves %v", name, pending)
 		}
-		halfway(m, nil)
-		if _, err := open().Update(m.ctx(), func(tx *crdt.Tx) error { tx.Set("early", true); return nil }); !errors.Is(err, replica.ErrHeld) {
-			violate(removalHolds, "an edit that the removed creator could read: %v", err)
-		}
+		afterwards(m, nil)
 		v.checkUnserved(blob)
 
-		pending, err = m.workspace().Settle(m.ctx(), replica.SettleOptions{Key: new(replica.RecoveryKey)})
-		if err != nil || len(pending) > 0 {
-			violate(operationsSucceed, "the recovery key leaves %v: %v", pending, err)
-		}
 		if !v.shows(open(), key) {
 			violate(keptIsReadable, "the removal has voided the earlier edit of a connected member")
 		}
