@@ -152,12 +152,17 @@ func (op Op) Values(kind Kind) []byte {
 }
 
 // HasEnvelope reports, without decoding it, whether a valid commit belongs to a private document.
-func HasEnvelope(encoded []byte) bool { return len(encoded) > 1 && encoded[1] >= versionPrivate }
+func HasEnvelope(encoded []byte) bool {
+	return len(encoded) > 0 && encoded[0] == typeArray<<5|fieldsPrivate
+}
 
 // ParseEdit is ParseOps for the decrypted operations of c, a commit of a private document. It accepts blobs, but
 // writing one requires its root in c's control: replicas without the key could not keep the attachment otherwise.
 func ParseEdit(c *Commit, data []byte) (*Ops, error) {
 	o, err := parseOps(data)
+	if err == nil {
+		err = o.CheckFormat(c)
+	}
 	if err == nil && o.blobs {
 		err = o.checkListed(c)
 	}

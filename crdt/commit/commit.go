@@ -17,7 +17,8 @@
 //	refs     up to 64 links to older commits: see Refs
 //	ops      bytes: see Ops
 //
-// The commits of a private document have version 2: see [Envelope].
+// The commits of a private document have version 2: see [Envelope]. In either kind of document, a [Commit.Extended]
+// one has version 4, and the same fields as the others.
 //
 // A commit names no document: that is its one ancestor without parents. Nor is it signed. An
 // author signs the ID of a head, which covers that author's earlier commits, and a commit
@@ -58,6 +59,7 @@ const (
 	versionPlain, fieldsPlain     = 1, 7
 	versionPrivate, fieldsPrivate = 2, 10
 	versionDelegated              = 3 // see Envelope.Delegated
+	versionExtended               = 4 // see Commit.Extended
 )
 
 // ID identifies a commit: it is the SHA2-256 digest in its CID.
@@ -114,6 +116,22 @@ type Commit struct {
 	Ops     []byte
 	// Envelope replaces Ops in a private document. It is nil in version 1.
 	Envelope *Envelope
+	// Extended marks a commit that may give earlier ones another effect, as OpRevert does. It is encoded as version 4,
+	// which earlier releases refuse whole.
+	Extended bool
+}
+
+// IsExtended reports, without decoding it, whether a valid commit is [Commit.Extended].
+func IsExtended(b block.Block) bool { return b.Size() > 1 && b.RawData()[1] == versionExtended }
+
+func (c *Commit) version() uint64 {
+	switch {
+	case c.Extended:
+		return versionExtended
+	case c.Envelope == nil:
+		return versionPlain
+	}
+	return c.Envelope.version()
 }
 
 // Errors of Encode and Decode.
@@ -159,9 +177,9 @@ func (c *Commit) sizeHint(withBody bool) int {
 // AppendHeader appends the result of Header to b.
 func (c *Commit) AppendHeader(b []byte) []byte {
 	if c.Envelope == nil {
-		b = appendHead(appendHead(b, typeArray, fieldsPlain), typeUnsigned, versionPlain)
+		b = appendHead(appendHead(b, typeArray, fieldsPlain), typeUnsigned, c.version())
 	} else {
-		b = appendHead(appendHead(b, typeArray, fieldsPrivate), typeUnsigned, c.Envelope.version())
+		b = appendHead(appendHead(b, typeArray, fieldsPrivate), typeUnsigned, c.version())
 	}
 	b = appendHead(b, typeUnsigned, c.Gen)
 	b = appendHead(b, typeUnsigned, c.Wall)
@@ -202,8 +220,9 @@ func decode(data []byte) (*Commit, error) {
 	// release may have written it.
 	p := &parser{rest: data}
 	fields, version := p.array(fieldsPlain, fieldsPrivate), p.unsigned()
-	private := (version == versionPrivate || version == versionDelegated) && fields == fieldsPrivate
-	if p.err == nil && !private && version != versionPlain {
+	extended := version == versionExtended
+	private := (version == versionPrivate || version == versionDelegated || extended) && fields == fieldsPrivate
+	if p.err == nil && !private && !extended && version != versionPlain {
 		return nil, fmt.Errorf("version %d: %w", version, ErrVersion)
 	}
 	if !private && fields != fieldsPlain {
@@ -212,6 +231,7 @@ func decode(data []byte) (*Commit, error) {
 
 	// The parser keeps its first error, which is returned at the end.
 	c := newCommit(private)
+	c.Extended = extended
 	c.Gen, c.Wall = p.unsigned(), p.unsigned()
 	copy(c.Author[:], p.bytes(len(c.Author)))
 	for range p.array(0, ParentsMax) {
@@ -264,6 +284,8 @@ func (c *Commit) check() error {
 		return fmt.Errorf("gen %d with %d parents: %w", c.Gen, len(c.Parents), ErrMalformed)
 	case !ascending(c.Parents):
 		return fmt.Errorf("parents not in order: %w", ErrMalformed)
+	case c.Extended && c.Gen == 1:
+		return fmt.Errorf("a first commit of version %d: %w", versionExtended, ErrMalformed)
 	case c.Envelope != nil:
 		return c.Envelope.check(c.Gen)
 	}

@@ -48,7 +48,8 @@ type Object struct {
 	Key    string
 }
 
-// Code is an operation's type. A new code is a new format, because earlier releases reject a commit that has it.
+// Code is an operation's type. A new code needs a new format of commits: in a private document, earlier releases take an
+// edit that has it for an empty one.
 type Code byte
 
 // The codes, with the fields of Op that each uses.
@@ -64,6 +65,7 @@ const (
 	OpUndo                // no object; Data: the ID of the commit that this one undoes
 	OpFrom                // no object; Data: a fork's source, then its heads; after the first commit, the parent whose transaction goes on
 	OpHorizon             // no object; Data: a commit's ID, the document's digest at it, and their signature (SignBase)
+	OpRevert              // no operands; takes away the effect on a Text or List of the commits that OpUndo names: see Commit.Extended
 	codes                 // at most codesMax
 )
 
@@ -91,6 +93,7 @@ type Op struct {
 //	          role: role, 32 bytes
 //	          undo, from: 32 bytes
 //	          horizon: 128 bytes
+//	          make, clear, revert: nothing
 //
 // An object's parent is the document or an earlier object. Deltas and positions are
 // zigzag-encoded. A position is relative to the end of the previous operation on the same
@@ -100,6 +103,7 @@ type Ops struct {
 	Document []Op // the operations without an object
 	body     []byte
 	blobs    bool // a value is a Blob
+	reverts  bool // one is an OpRevert
 }
 
 // All yields the operations. Their Data must not be changed.
@@ -122,6 +126,14 @@ func (o *Ops) Edits() bool {
 		}
 	}
 	return false
+}
+
+// CheckFormat returns an error if the operations need another format than their commit has.
+func (o *Ops) CheckFormat(c *Commit) error {
+	if o.reverts && !c.Extended {
+		return fmt.Errorf("parse operations: a revert in a commit of an earlier format: %w", ErrMalformed)
+	}
+	return nil
 }
 
 // ParseOps parses a commit's operations. It checks that each suits its object's kind, but not
@@ -184,7 +196,7 @@ func parseOps(data []byte) (*Ops, error) {
 			o.Document = append(o.Document, op)
 		}
 	}
-	o.blobs = check.blobs
+	o.blobs, o.reverts = check.blobs, check.reverts
 
 	if err := cmp.Or(r.Err(), check.Err()); err != nil {
 		return nil, fmt.Errorf("parse operations: %w: %w", ErrMalformed, err)
@@ -202,6 +214,7 @@ type reader struct {
 	objects []Object
 	cursors []int64 // where the last operation in each object has ended
 	blobs   bool    // a value was a Blob
+	reverts bool    // an operation was an OpRevert
 }
 
 // numberMax is the largest position or count. It decides whether a commit is valid, so it holds on every word size.
@@ -254,6 +267,8 @@ func (r *reader) op() Op {
 		op.Data = r.Bytes(len(ID{}))
 	case OpHorizon:
 		op.Data = r.Bytes(HorizonSize)
+	case OpRevert:
+		r.reverts = true
 	}
 	return op
 }
@@ -317,7 +332,7 @@ func (c Code) fits(kind Kind, object int) bool {
 		return object < 0
 	case OpMake, OpClear:
 		return object >= 0
-	case OpInsert, OpDelete:
+	case OpInsert, OpDelete, OpRevert:
 		return kind == Text || kind == List
 	case OpAdd:
 		return kind == Counter || kind == GrowCounter || kind == Set

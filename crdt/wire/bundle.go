@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -46,19 +47,37 @@ const delegatedMark = 3
 // the mark with ErrVersion, whereas it would penalise the sender for the commit.
 func (w *BundleWriter) MarkDelegated() error { return w.write([]byte{delegatedMark}) }
 
+// extendedMark precedes a section that has an extended commit.
+const extendedMark = 4
+
+// Section writes a whole section. One that has a [commit.Commit.Extended] commit follows a mark, at which release 0.6.0
+// stops with ErrVersion, whereas it would penalise the sender for the commit.
+func (w *BundleWriter) Section(heads []crdt.Head, blocks []block.Block) error {
+	err := w.begin(heads, slices.ContainsFunc(blocks, commit.IsExtended))
+	for i := 0; i < len(blocks) && err == nil; i++ {
+		err = w.Block(blocks[i])
+	}
+	return err
+}
+
 // Base writes a base, which must precede the sections.
 func (w *BundleWriter) Base(b crdt.Base) error {
 	return w.write(pack.AppendSized([]byte{2}, b.Encode()))
 }
 
 // Heads begins a section.
-func (w *BundleWriter) Heads(heads []crdt.Head) error {
+func (w *BundleWriter) Heads(heads []crdt.Head) error { return w.begin(heads, false) }
+
+func (w *BundleWriter) begin(heads []crdt.Head, isExtended bool) error {
 	if len(heads) > SectionHeadsMax {
 		return fmt.Errorf("write bundle: %d heads: %w", len(heads), ErrLimit)
 	}
 	b := w.buf[:0]
 	if w.open {
 		b = append(b, 0)
+	}
+	if isExtended {
+		b = append(b, extendedMark)
 	}
 	w.open, w.buf = true, appendHeads(append(b, 1), heads)
 	return w.write(w.buf)
@@ -151,6 +170,9 @@ func (r *BundleReader) Next() (Section, error) {
 	var s Section
 	tag, err := r.r.ReadByte()
 	if err == nil && tag == delegatedMark && !r.begun {
+		tag, err = r.r.ReadByte()
+	}
+	if err == nil && tag == extendedMark {
 		tag, err = r.r.ReadByte()
 	}
 	begun := r.begun

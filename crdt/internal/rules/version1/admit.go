@@ -93,7 +93,11 @@ func ParseOps(c *commit.Commit) (*commit.Ops, error) {
 		}
 		data = data[NonceSize:]
 	}
-	return commit.ParseOps(data)
+	ops, err := commit.ParseOps(data)
+	if err != nil {
+		return nil, err
+	}
+	return ops, ops.CheckFormat(c)
 }
 
 // governs reports whether an operation is one that only managers may make.

@@ -85,8 +85,9 @@ func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 			news.Heads = append(news.Heads, h)
 		}
 	}
-	// A first commit travels only in a bundle, which warns a peer that cannot read its version.
-	if !fresh[d.id] && len(commits) <= wire.HeadsMax && store.SizeOf(commits) <= wire.InlineMax {
+	// A first or extended commit travels only in a bundle, which warns a peer that cannot read its version.
+	needsBundle := fresh[d.id] || slices.ContainsFunc(commits, commit.IsExtended)
+	if !needsBundle && len(commits) <= wire.HeadsMax && store.SizeOf(commits) <= wire.InlineMax {
 		news.Blocks = commits
 	}
 	frame := news.Frame()

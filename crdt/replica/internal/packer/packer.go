@@ -170,13 +170,7 @@ func (p *Packer) section(ctx context.Context, heads []crdt.Head, numbers []uint6
 	return p.write(wire.Section{Heads: heads, Blocks: held})
 }
 
-func (p *Packer) write(s wire.Section) error {
-	err := p.Bundle.Heads(s.Heads)
-	for i := 0; i < len(s.Blocks) && err == nil; i++ {
-		err = p.Bundle.Block(s.Blocks[i])
-	}
-	return err
-}
+func (p *Packer) write(s wire.Section) error { return p.Bundle.Section(s.Heads, s.Blocks) }
 
 // SplitSize is the memory in bytes from which a section is split. One between two ordinary tips is smaller.
 const SplitSize = 4 << 20
