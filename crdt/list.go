@@ -1,6 +1,9 @@
 package crdt
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
@@ -52,4 +55,19 @@ func (l List) SpliceAt(version []commit.ID, splices ...Splice) {
 	for _, s := range splices {
 		r.Replace(s.Pos, len(s.OldValues), len(s.NewValues), func(pos int) { l.Insert(pos, s.NewValues...) })
 	}
+}
+
+// ReplaceAt gives some elements other values, by their indexes in a version; an empty one means the present. Of concurrent
+// replacements of one element only one stays, once a writer has called [Doc.CorrectUndos]. It needs a Tx of [Doc.Transact].
+func (l List) ReplaceAt(version []commit.ID, values map[int]any) {
+	var list []edit.Replacement
+	for _, index := range slices.Sorted(maps.Keys(values)) {
+		data, err := commit.AppendValue(nil, values[index])
+		if err != nil {
+			l.tx.Fail("%w", err)
+			return
+		}
+		list = append(list, edit.Replacement{Index: index, Data: data})
+	}
+	l.tx.ReplaceAt(l.at, version, list)
 }

@@ -72,7 +72,7 @@ func sortByMarker(edits []Edit) {
 		switch e.Marker {
 		case marker.Migration:
 			return 0
-		case "":
+		case "", marker.Replacement:
 			return 2
 		}
 		return 1

@@ -27,6 +27,8 @@ func (r repairing) Beats(a, b int) bool              { return r.doc.History.Beat
 func (r repairing) IsVoid(version []int, n int) bool { return r.doc.Rules.IsVoid(version, n) }
 func (r repairing) MarkOf(n int) string              { return r.Marker(n) }
 
+func (r repairing) Replaces(n int) bool { return r.Marker(n) == "" && r.doc.Markers().Replaces(n) }
+
 func (r repairing) Object(path []state.Name) *repair.Object {
 	return export(r.doc.History, r.doc.State.Root.Descend(path))
 }

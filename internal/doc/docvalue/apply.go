@@ -159,7 +159,7 @@ func (n *Node) succeededBy(splices []crdt.Splice) *lineage {
 	if n != nil {
 		l.from = n.lineage.self
 		for _, s := range splices {
-			l.latest = &spliceLink{s, l.latest}
+			l.latest = &spliceLink{Splice: s, previous: l.latest}
 		}
 	}
 	return l

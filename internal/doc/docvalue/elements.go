@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
@@ -137,41 +136,15 @@ func (n *Node) WithSlots(items []Item) *Node {
 }
 
 // Overwrite is WithValues for valid scalars that are as many as the array's elements. It replaces each element at its
-// own index, whereas a diff might shift some.
+// own index, whereas a diff might shift some, and concurrent replacements of an element would both stay.
 func (n *Node) Overwrite(values []any) *Node {
 	if n.kind != commit.List {
 		return n.WithValues(values)
 	}
-
-	// Record one splice for each range of changed elements.
-	old, l := n.Values(), n.lineage
-	for i := 0; i < len(old); i++ {
-		start := i
-		for i < len(old) && !equalScalars(old[i], values[i]) {
-			i++
-		}
-		if i > start {
-			l = l.extend(crdt.Splice{Pos: start, OldValues: old[start:i], NewValues: values[start:i]})
-		}
+	if slices.EqualFunc(n.Values(), values, equalScalars) {
+		return n
 	}
-
-	// Nothing has changed, or the array stems from no stored version to which the splices could refer.
-	if l == n.lineage {
-		return n.WithValues(values)
-	}
-	return &Node{kind: commit.List, value: values, lineage: l}
-}
-
-// assignArray returns an array with the values of another. One that keeps its length is replaced by index. It becomes a
-// list for that, since two replacements of a packed element would both stay.
-func (n *Node) assignArray(want *Node, tag Tag) (*Node, error) {
-	switch {
-	case n.kind != commit.List || n.Len() != want.Len() || Equal(n, want):
-		return n.WithValues(want.Values()), nil
-	case n.Len() > ScalarItemsMax:
-		return n.Overwrite(want.Values()), nil
-	}
-	return NewScalarList(nil).Concat(n).withScalars(want, tag)
+	return &Node{kind: commit.List, value: values, lineage: n.lineage.overwritten(n.Values(), values)}
 }
 
 // withScalars returns a list that has the values of an array, and keeps as many of its items as it can.

@@ -94,7 +94,10 @@ func (n *Node) become(want *Node, tag Tag) (_ *Node, err error) {
 	case Counter:
 		return n.WithCount(want.value.(int64)), nil
 	case Array:
-		return n.assignArray(want, tag)
+		if n.Len() == want.Len() {
+			return n.Overwrite(want.Values()), nil
+		}
+		return n.WithValues(want.Values()), nil
 	case Object, Map:
 		result := n
 		for key := range n.All() {

@@ -22,18 +22,52 @@ type lineage struct {
 type spliceLink struct {
 	crdt.Splice
 	previous *spliceLink
+	byIndex  bool // it and all previous ones stem from [Node.Overwrite]
 }
 
 // extend returns the lineage after one more splice. Only the nodes that [Apply] builds have a self, so a chain of edited
 // copies leads back to the version that they were made from. A value that stems from no version records nothing.
 func (l *lineage) extend(s crdt.Splice) *lineage {
 	if l.self != nil {
-		return &lineage{from: l.self, latest: &spliceLink{s, nil}}
+		return &lineage{from: l.self, latest: &spliceLink{Splice: s}}
 	}
 	if l.from == nil {
 		return l
 	}
-	return &lineage{from: l.from, latest: &spliceLink{s, l.latest}}
+	return &lineage{from: l.from, latest: &spliceLink{Splice: s, previous: l.latest}}
+}
+
+// overwritten returns the lineage after one splice for each range of changed elements.
+func (l *lineage) overwritten(old, new []any) *lineage {
+	if l.self == nil && l.from == nil {
+		return l
+	}
+	for i := 0; i < len(old); i++ {
+		start := i
+		for i < len(old) && !equalScalars(old[i], new[i]) {
+			i++
+		}
+		if i > start {
+			l = l.extend(crdt.Splice{Pos: start, OldValues: old[start:i], NewValues: new[start:i]})
+			l.latest.byIndex = l.latest.previous == nil || l.latest.previous.byIndex
+		}
+	}
+	return l
+}
+
+// replacements returns the changed elements of an array by their indexes, if only [Node.Overwrite] has made it from old.
+func replacements(old, new *Node) (values map[int]any, ok bool) {
+	l := new.lineage
+	if old == nil || l.from == nil || l.from != old.lineage.self || !l.latest.byIndex {
+		return nil, false
+	}
+	values = make(map[int]any)
+	for i, v := range new.Values() {
+		if !equalScalars(old.Values()[i], v) {
+			values[i] = v
+		}
+	}
+	return values, true
 }
 
 // splices returns the splices that turn a text or list, which may be nil, into another of the same kind.

@@ -207,7 +207,11 @@ func (w writer) write(key string, base, draft, now *Node) error {
 			w.sequence(w.keys.Text(key), base, draft, now)
 		}
 	case commit.List:
-		w.sequence(w.keys.List(key), base, draft, now)
+		if values, ok := replacements(base, draft); ok {
+			w.keys.List(key).ReplaceAt(w.versionOf(base, now), values)
+		} else {
+			w.sequence(w.keys.List(key), base, draft, now)
+		}
 	case commit.Counter, commit.GrowCounter:
 		w.counter(key, base, draft)
 	case commit.Register:
@@ -242,15 +246,20 @@ type sequence interface {
 }
 
 func (w writer) sequence(s sequence, base, draft, now *Node) {
-	list, version := splices(base, draft), w.version
+	list := splices(base, draft)
 	if base != nil && len(list) == 0 {
 		return
 	}
-	if base == now {
-		version = nil // the positions hold, even if the version is compacted by now
-	}
 	s.Make()
-	s.SpliceAt(version, list...)
+	s.SpliceAt(w.versionOf(base, now), list...)
+}
+
+// versionOf returns the version to which the positions in a text or list refer.
+func (w writer) versionOf(base, now *Node) []commit.ID {
+	if base == now {
+		return nil // the positions hold, even if the version is compacted by now
+	}
+	return w.version
 }
 
 func (w writer) counter(key string, base, draft *Node) {
