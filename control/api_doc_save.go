@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt"
@@ -38,27 +37,16 @@ type Saved struct {
 }
 
 // SaveDoc is SetDoc or PutText for a client that remembers what it has read: its texts merge with the edits that have
-// arrived since. The error has CodeStale if the save would delete text that the client has not read. A daemon of an
-// earlier release overwrites, and returns no Readings.
-func (c *Client) SaveDoc(ctx context.Context, at DocPath, s Save) (saved Saved, err error) {
+// arrived since. The error has CodeStale if the save would delete text that the client has not read.
+func (c *Client) SaveDoc(ctx context.Context, at DocPath, s Save) (Saved, error) {
 	body, err := json.Marshal(s)
 	if err != nil {
-		return saved, err
+		return Saved{}, err
 	}
-	switch st, err := c.Status(ctx); {
-	case err != nil:
-		return saved, err
-	case slices.Contains(st.Features, featureSave):
-		return postBody[Saved](ctx, c, "doc/save", at.query(), bytes.NewReader(body), "application/json")
+	if err := c.require(ctx, featureSave); err != nil {
+		return Saved{}, err
 	}
-
-	var text string
-	if s.Text && json.Unmarshal(s.Value, &text) == nil {
-		saved.Edited, err = c.PutText(ctx, at, strings.NewReader(text))
-	} else {
-		saved.Edited, err = c.SetDoc(ctx, at, string(s.Value))
-	}
-	return saved, err
+	return postBody[Saved](ctx, c, "doc/save", at.query(), bytes.NewReader(body), "application/json")
 }
 
 const (
@@ -113,8 +101,9 @@ func (s Save) parse(r *request) (valueFunc, []string) {
 
 // A textBase is a text as the client knows it.
 type textBase struct {
-	text  string
-	known bool
+	text    string
+	known   bool
+	sources []TextAt // from which it was put together
 }
 
 // A merger carries out a Save.
@@ -197,7 +186,7 @@ func (m *merger) merge(r docvalue.Revision) *docvalue.Node {
 		merged := diff.Merge(base.text, stored, given)
 		if merged != given {
 			m.kept = append(m.kept, path)
-			m.texts = append(m.texts, Reading{Path: path}.OfText(merged, given))
+			m.texts = append(m.texts, Reading{Path: path}.OfText(merged, given, base.sources...))
 			return r.Given.WithText(merged)
 		}
 	case base.known && base.text == stored:
@@ -226,29 +215,31 @@ func (m *merger) findBases(ctx context.Context) error {
 		keys := docvalue.AppPath(r.Keys)
 		path := Pointer(keys)
 		reading, _ := m.Readings.of(path)
-		version := strings.Join(reading.Heads, ".")
-		if _, loaded := roots[version]; !loaded {
-			root, err := m.rootAt(ctx, version)
-			if err != nil {
-				return err
+		var base textBase
+		for _, version := range reading.versions() {
+			if _, loaded := roots[version]; !loaded {
+				root, err := m.rootAt(ctx, version)
+				if err != nil {
+					return err
+				}
+				roots[version] = root
 			}
-			roots[version] = root
+			v, _ := roots[version].Find(keys...)
+			base.text, base.known = v.Characters()
+			base.sources = append(base.sources, TextAt{version, base.text})
 		}
 
-		v, _ := roots[version].Find(keys...)
-		text, known := v.Characters()
 		switch {
 		case reading.Path == path && reading.Sum != "":
-			text = diff.Apply(text, reading.Edits)
-			known = sumOf(text) == reading.Sum
-		case !known:
-			text, _ = r.Stored.Characters()
+			base.text, base.known = reading.copyFrom(base.sources)
+		case !base.known:
+			base.text, _ = r.Stored.Characters()
 			var err error
-			if known, err = m.isOwn(ctx, r.Keys); err != nil {
+			if base.known, err = m.isOwn(ctx, r.Keys); err != nil {
 				return err
 			}
 		}
-		m.bases[path] = textBase{text, known}
+		m.bases[path] = base
 	}
 	return nil
 }

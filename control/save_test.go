@@ -2,6 +2,8 @@ package control_test
 
 import (
 	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/p2pnode/p2pnode/control"
@@ -105,4 +107,22 @@ func TestConcurrentSavesMerge(t *testing.T) {
 		}
 	}
 	ann.has("/v", want)
+}
+
+func TestAReadingQuotesNoText(t *testing.T) {
+	ann, bob := newSavers(t)
+	ann.write("/list", "milk\nhunter2\nbread\nswordfish\nsalt\n")
+	bob.pull(ann.device)
+	bob.look("")
+	for i, text := range []string{"milk\nbread\nswordfish\nsalt\n", "milk\nbread\nsalt\n"} {
+		bob.write("/list", text)
+		ann.pull(bob.device)
+		ann.write("/list", fmt.Sprint(i, " milk\nhunter2\nbread\nswordfish\nsalt\n"))
+	}
+	if stored := string(must.Get(json.Marshal(ann.readings))); strings.Contains(stored, "hunter2") || strings.Contains(stored, "swordfish") {
+		t.Errorf("the readings quote deleted text: %s", stored)
+	}
+
+	ann.write("/list", "milk\nhunter2\nbread\nswordfish\n")
+	ann.has("/list", `{"$text":"milk\nbread\n"}`)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/node/internal/access/attach"
 	"github.com/p2pnode/p2pnode/node/internal/host/internet"
@@ -49,11 +50,19 @@ func (n *Node) prepareDocs(k crypto.PrivKey, o Options) {
 	}
 	d.options = replica.Options{Store: n.guardedState(), Key: ed25519.PrivateKey(raw), Window: o.DocWindow, TrashTime: o.TrashTime, Host: n.host,
 		OnFault: n.scores.Report, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), AutoCompact: o.AutoCompact, Logger: o.Logger,
-		HasUnsent: n.hasUnsent, OnServing: sync.OnceFunc(func() { close(d.serving) })}
+		HasUnsent: n.hasUnsent, BeforeErase: n.removeReadings, OnServing: sync.OnceFunc(func() { close(d.serving) })}
 	if n.topics != nil {
 		d.options.Topics, d.options.Locator = n.topics, internet.Members{Documents: n.topics, DHT: n.dht}
 	}
 	n.docs, n.closers = d, append(n.closers, d.close)
+}
+
+// removeReadings removes the commands' record of a document, which names its keys.
+func (n *Node) removeReadings(doc commit.ID) error {
+	if n.folder == nil {
+		return nil
+	}
+	return n.folder.RemoveReadings(doc.String())
 }
 
 // open returns the replica. One that was opened is returned after close too.

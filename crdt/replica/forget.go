@@ -170,6 +170,11 @@ func (r *Replica) purgeTogether(ctx context.Context, ids []commit.ID) error {
 
 // purgeKeys deletes a document's keys. If the store is an Eraser, it adds their bytes to an erasure.
 func (r *Replica) purgeKeys(ctx context.Context, id commit.ID, due *erasure) error {
+	if before := r.o.BeforeErase; before != nil {
+		if err := before(id); err != nil {
+			return err
+		}
+	}
 	if err := r.set.Dropped.Delete(ctx, id); err != nil { // before Purge, which removes the marker that makes a restart try again
 		return err
 	}

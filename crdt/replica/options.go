@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
@@ -72,6 +73,9 @@ type Options struct {
 	// BeforePrivate, if not nil, is called before a private document is stored, and may refuse that. Older builds cannot
 	// open one.
 	BeforePrivate func() error
+	// BeforeErase, if not nil, is called before the data of a forgotten or purged document is deleted, to delete what the
+	// caller keeps about it. After an error or a crash, the next Open calls it again.
+	BeforeErase func(commit.ID) error
 	// OnServing, if not nil, is called when Run has begun to answer peers.
 	OnServing func()
 	// Logger receives events for operators. Default: discarded.

@@ -27,7 +27,7 @@ func docCommand(a *app) *cobra.Command {
 	cmd := env.Group("doc", "Create, share and edit collaborative documents (CRDTs)",
 		docCreateCommand(a), docOpenCommand(a), docLsCommand(a), docGetCommand(a), docAtCommand(a), docSetCommand(a), docRmCommand(a), docEditCommand(a),
 		docWatchCommand(a), docLogCommand(a), docShareCommand(a), docWritersCommand(a),
-		docExportCommand(a), docImportCommand(a), a.forgetting(docForgetCommand(a)), docCompactCommand(a), docForkCommand(a), docCopyCommand(a), docRebuildCommand(a))
+		docExportCommand(a), docImportCommand(a), docForgetCommand(a), docCompactCommand(a), docForkCommand(a), docCopyCommand(a), docRebuildCommand(a))
 	cmd.AddCommand(slices.Concat(docMembersCommands(a), docKeeperCommands(a), docAttachCommands(a), docValuesCommands(a))...)
 	return cmd
 }

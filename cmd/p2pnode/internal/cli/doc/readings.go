@@ -4,14 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/gofrs/flock"
-	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/control"
@@ -29,7 +26,8 @@ const (
 )
 
 // A readingsFile holds what the commands have last printed or saved of one document. It belongs to the commands, and
-// not to the node: what another client of the daemon reads says nothing about the user's copy. The zero value holds nothing.
+// not to the node: what another client of the daemon reads says nothing about the user's copy. The node only
+// removes it, with the document. The zero value holds nothing.
 type readingsFile struct {
 	repo string
 	doc  control.Doc // as it was when the command began
@@ -98,52 +96,4 @@ func stringOf(value json.RawMessage) (string, bool) {
 		return "", false
 	}
 	return *text, true
-}
-
-// forgetting makes a command that removes documents remove their readings too, which name keys and may quote texts.
-func (a *app) forgetting(cmd *cobra.Command) *cobra.Command {
-	cmd.PostRunE = func(cmd *cobra.Command, _ []string) error {
-		if err := a.sweepReadings(cmd.Context()); err != nil {
-			a.Warn("the repo's files %s* may still describe the forgotten texts: %v", repodir.ReadingsPrefix, err)
-		}
-		return nil
-	}
-	return cmd
-}
-
-// sweepReadings removes the readings of the documents that the node no longer has.
-func (a *app) sweepReadings(ctx context.Context) error {
-	repo, err := a.Repo()
-	if err != nil {
-		return err
-	}
-	files, err := fs.Glob(os.DirFS(repo), repodir.ReadingsPrefix+"*")
-	if len(files) == 0 {
-		return err
-	}
-
-	return a.With(ctx, func(b *env.Backend) error {
-		stays := make(map[string]bool)
-		for d, err := range b.Docs(ctx) {
-			if err != nil {
-				return err
-			}
-			stays[d.ID] = true
-			if !d.Workspace {
-				continue
-			}
-			for page, err := range b.WorkspaceDocs(ctx, d.ID) {
-				if err != nil {
-					return err
-				}
-				stays[page.ID] = true
-			}
-		}
-		for _, name := range files {
-			if !stays[strings.TrimPrefix(name, repodir.ReadingsPrefix)] {
-				err = errors.Join(err, outfile.Remove(filepath.Join(repo, name)))
-			}
-		}
-		return err
-	})
 }

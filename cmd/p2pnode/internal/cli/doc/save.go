@@ -66,7 +66,9 @@ func (a *app) saveAgainst(ctx context.Context, b *env.Backend, file readingsFile
 	// The user has not read what has merged with the value.
 	reading := control.NewReading(at.Path, headsOf(string(base)))
 	if given, ok := stringOf(s.Value); ok {
-		reading = control.NewReading(at.Path, headsOf(applied.Version)).OfText(charactersOf(stored.Value), given)
+		was, _ := b.ReadDoc(ctx, at, control.ReadOptions{Version: string(base)}) // without a value there, none is cited
+		source := control.TextAt{Version: strings.Join(reading.Heads, "."), Text: charactersOf(was.Value)}
+		reading = control.NewReading(at.Path, headsOf(applied.Version)).OfText(charactersOf(stored.Value), given, source)
 	}
 	a.remember(ctx, file, reading)
 	return a.applied(applied, nil)

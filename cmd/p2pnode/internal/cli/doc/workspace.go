@@ -106,7 +106,7 @@ func workspaceChangeCommands(a *app) []*cobra.Command {
 		})
 	forget.Long = "Delete a workspace and its documents from this node, with any edits that no other has received.\n" +
 		"The device stays a member until a manager removes it."
-	return []*cobra.Command{add, rename, unlist, a.forgetting(forget)}
+	return []*cobra.Command{add, rename, unlist, forget}
 }
 
 // ended ends a command without output.
