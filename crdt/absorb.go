@@ -7,14 +7,16 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
 )
 
-// Absorb adds the content of another document, or its changes since the last call. Equal concurrent calls count once. It
-// returns the paths of the values that both have changed: d keeps its own register there, and gets a text or list again.
+// Absorb adds the content of another document, or its changes since the last call. Of concurrent calls one stands, and
+// [Doc.CorrectUndos] withdraws the others; call it again then. It returns the paths of the values that both have changed:
+// d keeps its own register there, and may get a line or element twice.
 // Seal as for [Doc.Transact]. The error is [ErrMissing] if d has absorbed a version that twin lacks.
 func (d *Doc) Absorb(twin *Doc) (conflicts [][]string, err error) {
 	err = d.Transact(func(tx *Tx) (err error) {
 		conflicts, err = d.absorb(&tx.edits, twin)
 		return err
 	})
+	d.migrations.Reset() // the twin's receipts may beat those of earlier merges
 	return conflicts, err
 }
 

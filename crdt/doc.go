@@ -130,6 +130,7 @@ type Doc struct {
 	authors     *blame.Finder
 	texts       *richtext.Texts
 	undos       *undo.Undoer
+	migrations  *migrate.Reviewer
 	corrections *correction.Corrector
 }
 
@@ -142,14 +143,14 @@ func join(c *core.Doc) *Doc {
 	d.inspected = inspect.HandleOf(c)
 	d.texts = richtext.New(c, d.cursors)
 	d.undos = undo.New(c, d.editor, d.texts)
-	migrations := migrate.NewReviewer(c, d.texts)
-	d.corrections = correction.New(c, d.editor, d.undos, migrations)
+	d.migrations = migrate.NewReviewer(c, d.texts)
+	d.corrections = correction.New(c, d.editor, d.undos, d.migrations)
 
 	c.Replayed = func() {
 		d.cursors.Reset()
 		d.authors.Reset()
 		d.texts.Reset()
-		migrations.Reset()
+		d.migrations.Reset()
 	}
 	return d
 }

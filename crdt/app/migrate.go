@@ -6,17 +6,13 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/p2pnode/p2pnode/internal/base/docitem"
 	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
-const (
-	// migratedPrefix and a name are the key that records a migration. It lies among the members' names, which every
-	// release hides from Go values.
-	migratedPrefix = "$migrated:"
-	// migrationNameSizeMax is in bytes.
-	migrationNameSizeMax = 255
-)
+// migrationNameSizeMax is in bytes.
+const migrationNameSizeMax = 255
 
 // Migrate is [Doc.Update] for an edit that the document needs once, such as moving data to a new field. It does nothing
 // if a migration with this name has run here, or has arrived from another device, or if this device may not write. So
@@ -26,6 +22,9 @@ const (
 // That is the run which has read the newer content, and the users' edits of either result are kept.
 // New items get their IDs when f has returned; those that f has stored in the document are replaced too. Concurrent
 // edits win over the migration, and are not migrated. No undo reverts it.
+//
+// A migration that runs before the first edit of a workspace's page declares its template. If members create the page
+// while apart, [Workspace.Merge] keeps the template once, with everyone's edits of it, and no default replaces an edit.
 //
 // A run that changes nothing is recorded too, but is no edit: [Doc.ChangedBy] and [Workspace.Watch] ignore it.
 func (d *Doc[T]) Migrate(ctx context.Context, name string, f func(*T) error) (Version, error) {
@@ -60,7 +59,7 @@ func onlyNames(root *docvalue.Node) *docvalue.Node {
 }
 
 func hasMigrated(root *docvalue.Node, name string) bool {
-	return onlyNames(root).Get(namesKey).Get(migratedPrefix+name) != nil
+	return onlyNames(root).Get(namesKey).Get(docitem.MigratedPrefix+name) != nil
 }
 
 // migrated returns the edited copy of a root after a migration.
@@ -73,6 +72,6 @@ func migrated[T any](c *codec, root *docvalue.Node, name string, f func(*T) erro
 		return nil, err
 	}
 	names := onlyNames(root)
-	names = names.With(namesKey, names.Get(namesKey).With(migratedPrefix+name, docvalue.NewScalar(true)))
+	names = names.With(namesKey, names.Get(namesKey).With(docitem.MigratedPrefix+name, docvalue.NewScalar(true)))
 	return docvalue.Reproducible(root, draft, name).Carry(namesKey, names), nil
 }

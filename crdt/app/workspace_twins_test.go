@@ -95,3 +95,56 @@ func TestConcurrentMergesCountOnce(t *testing.T) {
 	same(t, got.Body.Delta(), app.Delta{italic, {Insert: "\n"}, bold})
 	same(t, []any{len(got.Tasks), got.Mood, got.Due}, []any{2, "calm", due})
 }
+
+type day struct {
+	Status, Mood, Place string
+	Body                app.RichText
+	Cards               app.List[Card]
+	Goal                app.Counter
+	Hours               [2]int
+}
+
+func dayTemplate(d *day) error {
+	d.Status, d.Mood, d.Place, d.Goal = "empty", "unknown", "home", 5
+	d.Cards.Append(Card{Title: "stretch"})
+	d.Cards.Append(Card{Title: "plan"})
+	return d.Body.Apply(app.Delta{{Insert: "Agenda", Attributes: app.Attributes{"bold": true}}, {Insert: "\nNotes\n"}})
+}
+
+func TestATemplateCountsOnce(t *testing.T) {
+	ctx, x := patient(t), newWiki(t)
+	page, twin := twinsOf[day](t, x)
+	must(page.Migrate(ctx, "template", dayTemplate))
+	must(twin.Migrate(ctx, "template", dayTemplate))
+	remove := func(d *day, title string) {
+		for id, c := range d.Cards.All() {
+			if c.Title == title {
+				check(d.Cards.Delete(id))
+			}
+		}
+	}
+	update(ctx, page, func(d *day) {
+		d.Mood, d.Goal = "", d.Goal+1
+		remove(d, "stretch")
+		check(d.Body.Apply(app.Delta{{Retain: 13}, {Insert: "hers\n"}}))
+	})
+	update(ctx, twin, func(d *day) {
+		d.Status, d.Place, d.Goal = "done", "", d.Goal+2
+		d.Cards.Append(Card{Title: "ship"})
+		check(d.Body.Apply(app.Delta{{Retain: 7}, {Insert: "call\n"}, {Retain: 6}, {Insert: "his"}}))
+	})
+	merge := func(body string) {
+		t.Helper()
+		x.deliver(t)
+		same(t, must(x.hers.Merge(ctx, "today")).Conflicts, nil)
+		x.deliver(t)
+		d := must(page.Read(ctx)).Value
+		same(t, []any{d.Status, d.Mood, d.Place, d.Goal, titles(d.Cards)}, []any{"done", "", "", 8, []string{"plan", "ship"}})
+		same(t, d.Body.Delta(), app.Delta{{Insert: "Agenda", Attributes: app.Attributes{"bold": true}}, {Insert: body}})
+		same(t, must(x.his.Twins(ctx)), nil)
+	}
+	merge("\ncall\nNotes\nhis\nhers\n")
+
+	update(ctx, twin, func(d *day) { check(d.Body.Apply(app.Delta{{Retain: 12}, {Delete: 6}})) })
+	merge("\ncall\nhis\nhers\n")
+}

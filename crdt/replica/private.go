@@ -180,6 +180,7 @@ func (d *privateDoc) CopyCommand() string {
 // NoteWritten sends this device's commits to the members, and has the linked devices brought up to date.
 func (d *privateDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
 	d.place.NoteWritten(c)
+	d.place.MergeAgain(c)
 	if len(c.Own) > 0 {
 		d.mesh.Publish(c.Own, heads)
 	}

@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -133,7 +134,7 @@ func TestTwinsTakeLateEdits(t *testing.T) {
 
 		edit(t, o.ann.open(ids[0]), func(tx *crdt.Tx) { tx.Text("text").Insert(1, "!") })
 		edit(t, o.ann.open(ids[1]), jot("y"))
-		o.ann.merges("yxb/x!b/a [y x b a] 4, 1 conflicts")
+		o.ann.merges("yx!b/a [y x b a] 4, 0 conflicts")
 	})
 }
 
@@ -150,12 +151,95 @@ func TestTwinsOfDifferentVersionsLoseNothing(t *testing.T) {
 		refuses(t, "an unknown name while offline", failure(o.ann.acme().Merge(o.ctx, "tomorrow")), replica.ErrOffline)
 
 		online(o.ann, o.bob)
-		must.Get(o.ann.acme().Merge(o.ctx, "today"))
-		v := view(t, o.ann.open(ids[0]))
-		if lines := slices.Sorted(strings.FieldsSeq(v["text"].(string))); fmt.Sprint(lines, v["count"]) != "[a xb yb] 4" {
-			t.Errorf("the page has %v", v)
+		moment()
+		o.ann.hasTwins(0) // the device whose merge has lost has merged again
+		twin := view(t, o.ann.open(ids[1]))
+		list := append(twin["list"].([]any), "a")
+		o.cem.merges(fmt.Sprintf("%v/a %v 4, 0 conflicts", twin["text"], list))
+	})
+}
+
+func TestTwinsKeepTheEditsOfAMergeThatLoses(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		edit(t, o.ann.open(ids[1]), func(tx *crdt.Tx) { tx.Text("text").Insert(1, " buy milk"); tx.Set("old", 1) })
+		moment()
+		offline(o.ann, o.bob, o.cem)
+		edit(t, o.bob.open(ids[1]), func(tx *crdt.Tx) { tx.Text("text").Insert(0, "more\n"); tx.Remove("old") })
+		o.ann.merges("b buy milk/a [b a] 2, 0 conflicts")
+		o.bob.merges("more/b buy milk/a [b a] 2, 0 conflicts")
+		edit(t, o.ann.open(ids[0]), func(tx *crdt.Tx) { tx.Text("text").Insert(6, "oat "); tx.Text("text").Delete(0, 2) })
+
+		online(o.ann, o.bob, o.cem)
+		moment()
+		o.cem.hasTwins(0)
+		o.cem.merges("more/buy oat milk/a [b a] 2, 0 conflicts")
+		if old, ok := view(t, o.cem.open(ids[0]))["old"]; ok {
+			t.Errorf("the page keeps %v, which the twin has removed", old)
 		}
 	})
+}
+
+func TestATwinOfTwoPagesCountsOnce(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob, o.cem)
+		offline(o.bob)
+		name := func(id, name string) { o.bob.forge(func(tx *crdt.Tx) { tx.Map("docs").Map(id).Set("name", name) }) }
+		name(ids[0], "aside")
+		o.bob.merges("c/b [c b] 2, 0 conflicts")
+		o.bob.forge(func(tx *crdt.Tx) { tx.Map("docs").Map(ids[2]).Remove("merged") })
+		name(ids[0], "today")
+		name(ids[1], "aside")
+		o.bob.merges("c/a [c a] 2, 0 conflicts")
+
+		name(ids[1], "today")
+		o.bob.merges("c/b/a [c b a] 3, 0 conflicts")
+	})
+}
+
+// Members edit the twins and merge them while they are apart, in random order. Each word must end up in the page once.
+func TestTwinsMergeOnceInRandomHistories(t *testing.T) {
+	for seed := range uint64(12) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			inFirm(t, commit.Write, func(t *testing.T, o *firm) { mergeAtRandom(t, o, rand.New(rand.NewPCG(seed, 0))) })
+		})
+	}
+}
+
+func mergeAtRandom(t *testing.T, o *firm, rng *rand.Rand) {
+	people := []*person{o.ann, o.bob, o.cem}
+	ids := o.twins(people...)
+	want := []string{"a", "b", "c"}
+	for round := range 3 {
+		offline(people...)
+		for step := range 8 {
+			p := people[rng.IntN(len(people))]
+			if rng.IntN(2) == 0 {
+				must.Get(p.acme().Merge(o.ctx, "today"))
+				continue
+			}
+			word := fmt.Sprintf("w%d%d", round, step)
+			want = append(want, word)
+			edit(t, p.open(ids[rng.IntN(len(ids))]), func(tx *crdt.Tx) {
+				tx.Text("text").Insert(0, word+"\n")
+				tx.List("list").Insert(0, word)
+				tx.Counter("count").Add(1)
+			})
+		}
+		online(people...)
+		moment()
+	}
+
+	must.Get(o.ann.acme().Merge(o.ctx, "today"))
+	moment()
+	for _, p := range people {
+		v := view(t, p.open(ids[0]))
+		lines := slices.Sorted(strings.SplitSeq(v["text"].(string), "\n"))
+		items := slices.Sorted(strings.FieldsSeq(strings.Trim(fmt.Sprint(v["list"]), "[]")))
+		if !slices.Equal(lines, want) || !slices.Equal(items, want) || v["count"] != int64(len(want)) {
+			t.Fatalf("the page has %q, %v and %v, want %v", v["text"], v["list"], v["count"], want)
+		}
+	}
 }
 
 func TestTwinsAreMergedInAChain(t *testing.T) {
@@ -202,7 +286,7 @@ func TestTwinsOutlastACompaction(t *testing.T) {
 
 		o.ann.hasTwins(0)
 		edit(t, twin, jot("x"))
-		o.ann.merges("xb/b/a [x b b a] 3, 0 conflicts")
+		o.ann.merges("xb/b/a [x b a] 3, 0 conflicts")
 	})
 }
 

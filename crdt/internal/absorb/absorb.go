@@ -1,13 +1,15 @@
 // Package absorb merges the content of one document, the twin, into another, the page. They share no commit, so it
 // compares contents and writes ordinary edits. docs/protocols/workspaces.md has the rules.
 //
-// Read absorb.go first. content.go reads the twin, receipt.go finds the part that the page has, tally.go does so for
-// counters, and sequence.go merges texts and lists.
+// Read absorb.go first. content.go reads the twin, base.go finds the part that the page has, template.go the part that
+// both began with, and tally.go does so for counters. sequence.go merges texts and lists, where passage.go finds them.
 //
 // Invariant: a merge removes from the page only zero values, and content that the twin has had and removed.
 package absorb
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"reflect"
@@ -16,7 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
-	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
@@ -25,7 +27,10 @@ import (
 type merging struct {
 	tx        *edit.Tx // of the page
 	twin      *core.Doc
-	record    *edit.Path // the page's map of receipts and tallies for this twin
+	read      *core.Reader   // of the page
+	record    receipt.Record // of the page's merges of the twin
+	template  template       // of the page
+	base      base
 	conflicts [][]string
 }
 
@@ -36,23 +41,77 @@ func Into(tx *edit.Tx, twin *core.Doc) (conflicts [][]string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &merging{tx: tx, twin: twin, record: recordOf(tx, twin.ID)}
-	number, last := m.lastReceipts()
-	was, err := m.merged(last, now)
-	if err != nil {
+	page := tx.Doc()
+	m := &merging{tx: tx, twin: twin, read: page.Reader(), record: receipt.Read(page.State.Root, page.ID, twin.ID.String())}
+	if err := m.findBase(now); err != nil {
 		return nil, err
 	}
 
-	tx.Marker = fmt.Sprintf("%s%s:%d:%x", marker.Migration, m.record.Name.Key, number, now.digest)
-	all := maps.Clone(now.values)
-	maps.Copy(all, was.values)
+	r := m.receiptFor(now)
+	tx.Marker = m.record.Marker(r.Key)
+	all := m.leftovers()
+	maps.Copy(all, m.base.values)
+	maps.Copy(all, now.values)
 	for _, key := range slices.Sorted(maps.Keys(all)) {
-		m.object(tx.PathOf(all[key].path), was.values[key], now.values[key])
+		m.object(tx.PathOf(all[key].path), m.base.values[key], now.values[key])
 	}
-	if was.digest != now.digest || len(tx.Edits) > 0 {
-		m.writeReceipt(number, now.digest)
+	if m.base.digest != now.digest || len(tx.Edits) > 0 {
+		tx.Add(tx.PathOf(m.record.PathOf(r.Key)), commit.Op{Code: commit.OpSet, Data: r.Encode()})
 	}
-	return m.conflicts, tx.Err
+	return m.conflicts, cmp.Or(m.read.Err, tx.Err)
+}
+
+// receiptFor returns the receipt of this merge. Its key differs from that of every other merge, also of an equal one.
+func (m *merging) receiptFor(now content) receipt.Receipt {
+	page, h := m.tx.Doc(), m.twin.History
+	r := receipt.Receipt{Page: receipt.Key(page.ID[:]), Digest: now.digest, Gen: uint64(slices.Max(h.Gens)), Heads: h.Named(m.twin.Rules.Tips())}
+	if n := len(m.record.Standing); n > 0 {
+		r.Parent = m.record.Standing[n-1].Key
+	}
+	sum := sha256.Sum256(fmt.Append(r.Encode(), page.Author, page.History.Named(page.Rules.Tips())))
+	r.Key = receipt.Key(sum[:])
+	return r
+}
+
+// markerOf returns the marker of a commit of the page, or "" if that is compacted or still open.
+func (m *merging) markerOf(n int) string {
+	if n <= 0 || n >= m.tx.Doc().History.Count() {
+		return ""
+	}
+	return m.read.Marker(n)
+}
+
+func (m *merging) isMerge(n int) bool { return m.record.IsMerge(m.markerOf(n)) }
+
+func (m *merging) hasLost(n int) bool {
+	_, lost := m.record.Loser(m.markerOf(n))
+	return lost
+}
+
+// isWrittenBy reports whether a register of the page has only values of the wanted commits.
+func isWrittenBy(o *state.Object, wanted func(n int) bool) bool {
+	if o == nil {
+		return false
+	}
+	r, ok := o.Content.(*state.Register)
+	return ok && r.Live() && !slices.ContainsFunc(r.Dots, func(d state.Dot) bool { return !wanted(d.Commit) })
+}
+
+// leftovers returns the registers that merges have written, if the base may not know all of them.
+func (m *merging) leftovers() map[string]value {
+	found := make(map[string]value)
+	if !m.base.overwrites {
+		return found
+	}
+	m.tx.Doc().State.Root.Walk(func(o *state.Object) {
+		if !isWrittenBy(o, m.isMerge) || o.Parent.Name.HoldsMarks() {
+			return
+		}
+		if path := o.Names(); path[0].Key != docitem.NamesKey {
+			found[state.PathKey(path)] = value{path: path}
+		}
+	})
+	return found
 }
 
 // object makes the twin's change of one object in the page.
@@ -89,25 +148,20 @@ func (m *merging) noteConflict(p *edit.Path) {
 	}
 }
 
-// counter goes by the tally instead of the receipt, and so takes back what merges of different versions have added twice.
-func (m *merging) counter(p *edit.Path, total state.Sum) {
-	tally := m.tallyOf(p)
-	for _, amount := range total.Minus(m.corrected(tally)).Parts() {
-		if amount > 0 || (amount < 0 && p.Name.Kind == commit.Counter) {
-			m.tx.Add(p, commit.Op{Code: commit.OpAdd, Delta: amount})
-			m.tx.Add(tally, commit.Op{Code: commit.OpAdd, Delta: amount})
-		}
-	}
-}
-
 // register takes encoded values, of which "" is none.
 func (m *merging) register(p *edit.Path, was, now string) {
 	own := m.own(p).data
-	if now == was || now == own {
+	if now == own {
+		return
+	}
+	isMerged := isWrittenBy(m.tx.Find(p), m.isMerge)
+	isOutdated := isMerged && m.base.overwrites
+	if now == was && !isOutdated {
 		return
 	}
 
-	isUntouched := own == was || (isBlank(own) && isBlank(was))
+	isDefault := isWrittenBy(m.tx.Find(p), m.template.has) && (!isBlank(now) || !isBlank(was))
+	isUntouched := own == was || (isBlank(own) && isBlank(was)) || isMerged || isDefault
 	switch {
 	case isUntouched && now == "":
 		m.tx.Clear(p)

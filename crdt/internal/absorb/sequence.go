@@ -5,65 +5,146 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/internal/anchor"
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
 	"github.com/p2pnode/p2pnode/crdt/internal/richtext"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
-	"github.com/p2pnode/p2pnode/internal/base/diff"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
 )
 
-// The twin's passage goes first, since a format at the end of the page's text would grow over it. A later merge edits
-// only a passage that it finds unchanged: a guess could delete the page's own words.
+// The twin's passage goes first, since a format at the end of the page's text would grow over it. A later merge makes
+// the twin's changes in that passage, among the page's own.
 
 func (m *merging) text(p *edit.Path, was, now value) {
 	if was.data == now.data && maps.EqualFunc(was.marks, now.marks, haveSameRange) {
 		return
 	}
-	own := m.own(p).data
-	if own == now.data {
-		was.data = own
-	}
-	offset := strings.Index("\n"+own, "\n"+was.data) // a passage begins a line
-	if offset < 0 {
-		m.noteConflict(p)
-		was, offset = value{}, 0
+	l := m.layoutOf(p, strings.Split(m.own(p).data, ""), true)
+	wanted := units(strings.Split(now.data, ""))
+	old := passage{wanted, l.kept} // an equal text counts once
+	if !slices.Equal(l.at(l.kept), wanted) {
+		old = m.find(p, l, strings.Split(was.data, ""), wanted)
 	}
 
-	passage := now.data
-	isFollowed := offset+len(was.data) < len(own)
-	if isFollowed && endsLine(was.data) && !endsLine(passage) {
-		passage += "\n"
+	last := slices.Max(append([]int{missing}, old.at...))
+	isFollowed := len(l.kept) > 0 && l.kept[len(l.kept)-1] > last
+	if isFollowed && old.endsLine() && !wanted.endsLine() {
+		wanted = append(wanted, "\n")
 	}
-	start := utf8.RuneCountInString(own[:offset])
-	splices := m.rewrite(p, start, was.data, passage)
-	moved := marks.Of(slices.Collect(maps.Values(was.marks))).Moved(splices...)
-	m.format(p, start, moved.All(), now.marks)
+	w := m.rewrite(p, l, old, wanted)
+	moved := marks.Of(slices.Collect(maps.Values(was.marks))).Moved(w.splices...)
+	m.format(p, w.places, moved.All(), now.marks)
 }
 
-func endsLine(text string) bool { return text == "" || strings.HasSuffix(text, "\n") }
+func (u units) endsLine() bool { return len(u) == 0 || u[len(u)-1] == "\n" }
 
 func haveSameRange(a, b marks.Mark) bool { return a.Start == b.Start && a.End == b.End }
 
-// rewrite changes the passage that begins at start, and returns the splices relative to that.
-func (m *merging) rewrite(p *edit.Path, start int, was, now string) (splices []marks.Splice) {
-	size := utf8.RuneCountInString
-	pos, end := 0, 0
-	for _, h := range diff.Text(was, now) {
-		inserted := now[h.ReplStart:h.ReplEnd]
-		s := marks.Splice{Pos: pos + size(was[end:h.Start]), Old: size(was[h.Start:h.End]), New: size(inserted)}
-		m.tx.Delete(p, start+s.Pos, s.Old)
-		m.tx.Insert(p, start+s.Pos, s.New, []byte(inserted))
-		splices = append(splices, s)
-		pos, end = s.Pos+s.New, h.End
+func (m *merging) list(p *edit.Path, was, now []string) {
+	if !slices.Equal(was, now) {
+		l := m.layoutOf(p, m.own(p).elements, false)
+		m.rewrite(p, l, m.find(p, l, was, now), now)
 	}
-	return splices
 }
 
-// format changes the marks of the passage that begins at start.
-func (m *merging) format(p *edit.Path, start int, was []marks.Mark, now map[string]marks.Mark) {
+// find returns the passage that the page has of the twin's earlier content. It lacks the lines that the twin has changed
+// and that cannot be found, so their new versions are inserted whole.
+func (m *merging) find(p *edit.Path, l layout, was, now units) passage {
+	if m.base.isUnknown {
+		found, _ := l.guessed(now, func(string) bool { return false })
+		return found
+	}
+	if found, ok := l.traced(was); ok {
+		return found
+	}
+
+	stays := make(map[string]bool)
+	for _, line := range l.lines(now).keys {
+		stays[line] = true
+	}
+	found, isWhole := l.guessed(was, func(line string) bool { return stays[line] })
+	if !isWhole {
+		m.noteConflict(p)
+	}
+	return found
+}
+
+// A place is the range of the page that stands for a unit of the twin. It is empty if the page lacks that.
+type place struct{ start, end int }
+
+// A rewriter edits a passage from front to back.
+type rewriter struct {
+	tx   *edit.Tx
+	path *edit.Path
+
+	gap     int     // the position behind the last unit that the page has, before the edits
+	shift   int     // what the edits so far add to that
+	places  []place // of the new content's units
+	splices []marks.Splice
+}
+
+// rewrite gives a passage other content. The page's own units in it stay, and those that it has deleted stay away.
+func (m *merging) rewrite(p *edit.Path, l layout, old passage, now units) *rewriter {
+	w := &rewriter{tx: m.tx, path: p}
+	if i := slices.IndexFunc(old.at, func(pos int) bool { return pos != missing }); i >= 0 {
+		w.gap = old.at[i]
+	}
+
+	done := 0
+	for _, h := range l.diff(old.units, now) {
+		w.keep(old.at[done:h.Start])
+		inserted := now[h.ReplStart:h.ReplEnd]
+
+		// A new line needs the end of the previous one, which the page may lack.
+		followsGap := l.isText && h.Start > 0 && old.units[h.Start-1] == "\n" && old.at[h.Start-1] == missing
+		if followsGap && len(inserted) > 0 && !l.all[:w.gap].endsLine() {
+			m.tx.Insert(p, w.gap+w.shift, 1, []byte("\n"))
+			w.shift++
+		}
+		w.delete(old.at[h.Start:h.End])
+		w.insert(inserted)
+		w.splices = append(w.splices, marks.Splice{Pos: h.ReplStart, Old: h.End - h.Start, New: len(inserted)})
+		done = h.End
+	}
+	w.keep(old.at[done:])
+	return w
+}
+
+func (w *rewriter) keep(positions []int) {
+	for _, pos := range positions {
+		start := w.gap
+		if pos != missing {
+			start, w.gap = pos, pos+1
+		}
+		w.places = append(w.places, place{start + w.shift, w.gap + w.shift})
+	}
+}
+
+func (w *rewriter) delete(positions []int) {
+	positions = slices.DeleteFunc(slices.Clone(positions), func(pos int) bool { return pos == missing })
+	for len(positions) > 0 {
+		n := 1
+		for n < len(positions) && positions[n] == positions[0]+n {
+			n++
+		}
+		w.tx.Delete(w.path, positions[0]+w.shift, n)
+		w.gap, w.shift = positions[0]+n, w.shift-n
+		positions = positions[n:]
+	}
+}
+
+func (w *rewriter) insert(content units) {
+	pos := w.gap + w.shift
+	w.tx.Insert(w.path, pos, len(content), []byte(strings.Join(content, "")))
+	for i := range content {
+		w.places = append(w.places, place{pos + i, pos + i + 1})
+	}
+	w.shift += len(content)
+}
+
+// format changes the marks of a passage, whose units have these places.
+func (m *merging) format(p *edit.Path, places []place, was []marks.Mark, now map[string]marks.Mark) {
 	suffix := hex.EncodeToString(m.twin.ID[:4]) // copies of one template have marks with the same IDs
 	var writes []anchor.Write
 	changed := maps.Clone(now)
@@ -78,33 +159,10 @@ func (m *merging) format(p *edit.Path, start int, was []marks.Mark, now map[stri
 
 	for _, id := range slices.Sorted(maps.Keys(changed)) {
 		mark := changed[id]
-		writes = append(writes, anchor.Draft(id+suffix, marks.New(mark.Style, start+mark.Start.Pos, start+mark.End.Pos)))
-	}
-	richtext.Write(m.tx, p.Parent, state.MarksName(p.Name.Key), writes...)
-}
-
-func (m *merging) list(p *edit.Path, was, now []string) {
-	if slices.Equal(was, now) {
-		return
-	}
-	start := indexOf(m.own(p).elements, was)
-	if start < 0 {
-		m.noteConflict(p)
-		was, start = nil, 0
-	}
-
-	front, back := state.Same(was, now)
-	inserted := now[front : len(now)-back]
-	m.tx.Delete(p, start+front, len(was)-front-back)
-	m.tx.Insert(p, start+front, len(inserted), []byte(strings.Join(inserted, "")))
-}
-
-// indexOf returns where a passage begins in a list, or -1.
-func indexOf(list, passage []string) int {
-	for start := range len(list) - len(passage) + 1 {
-		if slices.Equal(list[start:start+len(passage)], passage) {
-			return start
+		end := min(mark.End.Pos, len(places))
+		if mark.Start.Pos < end && places[mark.Start.Pos].start < places[end-1].end {
+			writes = append(writes, anchor.Draft(id+suffix, marks.New(mark.Style, places[mark.Start.Pos].start, places[end-1].end)))
 		}
 	}
-	return -1
+	richtext.Write(m.tx, p.Parent, state.MarksName(p.Name.Key), writes...)
 }

@@ -1,69 +1,59 @@
 package absorb
 
 import (
-	"cmp"
-	"slices"
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
 
-	"github.com/p2pnode/p2pnode/crdt/internal/core"
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
-	"github.com/p2pnode/p2pnode/crdt/internal/history"
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/repair"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
-// An addition is an amount that a merge or its repair has added to a tally.
-type addition struct {
-	marker string
-	first  int // commit of its transaction
-	amount int64
+// counter goes by the tally instead of the base, which may be compacted.
+func (m *merging) counter(p *edit.Path, total state.Sum) {
+	key := state.PathKey(p.Names())
+	hash := sha256.Sum256([]byte(key))
+	tally := m.tx.PathOf(append(m.record.Path(), state.Name{Key: hex.EncodeToString(hash[:16]), Kind: commit.Counter}))
+
+	// The page has the template's amount already, so only the tally gets it.
+	given := m.base.defaults[key].total
+	for _, amount := range given.Parts() {
+		if amount != 0 {
+			m.tx.Add(tally, commit.Op{Code: commit.OpAdd, Delta: amount})
+		}
+	}
+	for _, amount := range total.Minus(given).Minus(m.standing(tally, p.Name.Kind)).Parts() {
+		if amount > 0 || (amount < 0 && p.Name.Kind == commit.Counter) {
+			m.tx.Add(p, commit.Op{Code: commit.OpAdd, Delta: amount})
+			m.tx.Add(tally, commit.Op{Code: commit.OpAdd, Delta: amount})
+		}
+	}
 }
 
-// corrected returns the total that a tally will have once equal concurrent merges count once. Their authors take the
-// surplus back, so a merge that did so too would subtract it twice.
-func (m *merging) corrected(tally *edit.Path) (total state.Sum) {
+// standing returns a tally without the merges that have lost. Their authors take those amounts back, so a merge that did so
+// too would subtract them twice. A grow-only counter keeps them, and later merges add that much less.
+func (m *merging) standing(tally *edit.Path, of commit.Kind) (total state.Sum) {
 	o := m.tx.Find(tally)
 	if !o.IsThere() {
 		return total
 	}
-
-	h, read := m.tx.Doc().History, m.tx.Doc().Reader()
-	var all []addition
 	for _, dot := range o.Content.(*state.Counter).Dots {
-		all = append(all, additionOf(h, read, dot))
-	}
-	m.tx.Err = cmp.Or(m.tx.Err, read.Err)
-
-	for _, a := range all {
-		if !a.awaitsCorrection(h, all) {
-			total.Add(a.amount)
+		isLost := m.hasLost(dot.Commit) && of == commit.Counter
+		if !isLost && !m.withdraws(dot.Commit) {
+			total.Add(dot.Delta)
 		}
 	}
 	return total
 }
 
-func additionOf(h *history.History, read *core.Reader, dot state.Dot) addition {
-	a := addition{first: dot.Commit, amount: dot.Delta}
-	if isSealed := dot.Commit < h.Count(); isSealed {
-		a.marker = read.Marker(dot.Commit)
-	}
-	for marker.IsNamed(a.marker) {
-		parent := h.Graph.Parents(nil, a.first)[0]
-		if read.Marker(parent) != a.marker || !marker.Continues(read.Ops(a.first), h.IDs[parent]) {
-			break
-		}
-		a.first = parent
-	}
-	return a
-}
-
-// awaitsCorrection reports whether a better rival has added to the tally too, and a has not been taken back yet.
-func (a addition) awaitsCorrection(h *history.History, all []addition) bool {
-	beats := func(b addition) bool {
-		return b.marker == a.marker && h.Beats(b.first, a.first) && !h.Graph.Contains([]int{b.first}, a.first)
-	}
-	if !marker.IsNamed(a.marker) || !slices.ContainsFunc(all, beats) {
+// withdraws reports whether a commit of the page corrects a merge that has lost.
+func (m *merging) withdraws(n int) bool {
+	if !strings.HasPrefix(m.markerOf(n), marker.Correction) {
 		return false
 	}
-	correction := marker.Correction + ":" + h.IDs[a.first].String()
-	return !slices.ContainsFunc(all, func(b addition) bool { return b.marker == correction })
+	target, ok := m.tx.Doc().History.Number(repair.TargetOf(m.markerOf(n)))
+	return ok && m.hasLost(target)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
+	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/repair"
 	"github.com/p2pnode/p2pnode/crdt/internal/richtext"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
@@ -28,6 +29,10 @@ func (r repairing) IsVoid(version []int, n int) bool { return r.doc.Rules.IsVoid
 func (r repairing) MarkOf(n int) string              { return r.Marker(n) }
 
 func (r repairing) Replaces(n int) bool { return r.Marker(n) == "" && r.doc.Markers().Replaces(n) }
+
+func (r repairing) Record(twin string) receipt.Record {
+	return receipt.Read(r.doc.State.Root, r.doc.ID, twin)
+}
 
 func (r repairing) Object(path []state.Name) *repair.Object {
 	return export(r.doc.History, r.doc.State.Root.Descend(path))

@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/repair"
 	"github.com/p2pnode/p2pnode/crdt/internal/richtext"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
@@ -120,8 +121,35 @@ func (v *Reviewer) toReview(read *core.Reader, late []int) (marked []int) {
 			marked = append(marked, n)
 		}
 	}
+
+	isMerge := func(n int) bool { return receipt.IsAnyMerge(known.Of(n)) }
+	if v.reviewed != v.membershipVersion() || slices.ContainsFunc(late, isMerge) {
+		marked = append(marked, v.lostMerges(read)...)
+	}
 	slices.Sort(marked)
 	return slices.Compact(marked)
+}
+
+// lostMerges returns the first commits of the merges of twins that this replica may have to withdraw. They need no
+// concurrent commit: a later merge can bring a receipt that beats theirs.
+func (v *Reviewer) lostMerges(read *core.Reader) (firsts []int) {
+	d := v.doc
+	h := d.History
+	for _, record := range receipt.All(d.State.Root, d.ID) {
+		for _, r := range record.Lost {
+			n, m := r.Commit, record.Marker(r.Key)
+			if n <= 0 || read.Marker(n) != m {
+				continue
+			}
+			for read.Marker(h.Graph.Parents(nil, n)[0]) == m {
+				n = h.Graph.Parents(nil, n)[0]
+			}
+			if h.AuthorOf(n) == d.Author || !v.mayCorrect(h.AuthorOf(n)) {
+				firsts = append(firsts, n)
+			}
+		}
+	}
+	return firsts
 }
 
 // contested returns the commits that replace elements by index and have a concurrent one, ascending: the late ones, or

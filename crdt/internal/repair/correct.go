@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
@@ -26,13 +27,18 @@ func (c *correction) correct() {
 	e := c.own.on(c.path)
 	kind := c.path[len(c.path)-1].Kind
 
-	// A void changeset needs a revival at most, and so does one whose object is gone.
-	c.repairAs(marker.Revival, c.revive)
+	// A void changeset needs a revival at most, and so does one whose object is gone. A twin is merged again instead.
+	if !c.own.mergesTwin() {
+		c.repairAs(marker.Revival, c.revive)
+	}
 	if c.own.void || !c.target.isThere() {
 		return
 	}
 
+	_, isRecord := receipt.TwinAt(c.path)
 	switch {
+	case c.own.mergesTwin() && (isRecord || e.adds()):
+		c.repairAs(marker.Correction, c.correctMerge)
 	case kind == commit.Register && e.set:
 		c.repairAs(marker.Correction, c.register)
 	case kind != commit.Counter && !c.target.ordered(): // a map, or a register that it has only cleared

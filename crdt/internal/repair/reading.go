@@ -9,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
 )
@@ -115,6 +116,7 @@ type ranking struct {
 	readings    map[*changeset]map[string]Leaf
 	comparisons map[[2]*changeset]comparison
 	revised     map[[2]*changeset][]revision
+	records     map[string]receipt.Record // by twin
 }
 
 func newRanking(d *Doc, all changesets) *ranking {
@@ -124,6 +126,7 @@ func newRanking(d *Doc, all changesets) *ranking {
 		readings:    make(map[*changeset]map[string]Leaf),
 		comparisons: make(map[[2]*changeset]comparison),
 		revised:     make(map[[2]*changeset][]revision),
+		records:     make(map[string]receipt.Record),
 	}
 }
 

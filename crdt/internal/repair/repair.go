@@ -23,7 +23,8 @@
 // Read repair.go first, then changeset.go and correct.go. sequence.go and merge.go correct texts and lists, carry.go
 // handles the edits of a converted register, and revive.go void migrations. reading.go finds the run that has read the
 // newer content; update.go, items.go and restore.go give the document its result. slots.go corrects the concurrent
-// replacements of a list's elements, which are no migrations but have the same problem.
+// replacements of a list's elements, which are no migrations but have the same problem. twins.go withdraws the merges of
+// a twin that have lost.
 //
 // Invariant: among replicas with the same commits only one adds to an object for a migration, and it does so once.
 package repair
@@ -38,6 +39,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/anchor"
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
@@ -91,6 +93,7 @@ type State interface {
 	Lifetimes(path []Name) []sequence.Lifetime
 	// Content returns the values of a version, without those of deleted items.
 	Content(version []int) []Leaf
+	Record(twin string) receipt.Record
 }
 
 // Editor collects the repairs.

@@ -64,7 +64,10 @@ func (c *correction) newContest() *contest {
 	if len(rivals) == 0 {
 		return nil
 	}
+	return c.contestAmong(rivals)
+}
 
+func (c *correction) contestAmong(rivals []*changeset) *contest {
 	k := &contest{
 		correction: c,
 		runs:       append(rivals, c.own),
@@ -232,11 +235,11 @@ func (k *contest) match(a, b *changeset) map[*insertion]*insertion {
 	byData := func(in *insertion) key { return key{data: in.data} }
 
 	// The passes pair insertions with the same place and data, then with the same data, then with the same place.
-	// The second makes equal data at two places count once. It is left out for line ends, and if the newer run decides the
-	// place. That needs two ranked runs, because an earlier release knows no places.
+	// The second makes equal data at two places count once. It is left out for line ends and twins, and if the newer run
+	// decides the place. That needs two ranked runs, because an earlier release knows no places.
 	passes := []func(*insertion) key{byBoth, byData, byPlace}
 	isOneNewer := func() bool { return k.isNewer(a, b, k.path, nil, nil) || k.isNewer(b, a, k.path, nil, nil) }
-	if a.endsLine() || (a.isRanked && b.isRanked && isOneNewer()) {
+	if a.endsLine() || a.mergesTwin() || (a.isRanked && b.isRanked && isOneNewer()) {
 		passes = slices.Delete(passes, 1, 2)
 	}
 

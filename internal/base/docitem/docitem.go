@@ -25,6 +25,9 @@ func HoldsItems(key string) bool { return key == ListKey || key == TreeKey || ke
 // NamesKey is the map in a document's root that has the members' names and lists the migrations. It is no content.
 const NamesKey = "$p2pnode.names"
 
+// MigratedPrefix and a name are the register under NamesKey that records a migration of package crdt/app.
+const MigratedPrefix = "$migrated:"
+
 // The keys of an item.
 const (
 	// LiveKey is written only when the item is created or restored. Without it, readers skip whatever the item holds.

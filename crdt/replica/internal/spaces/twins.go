@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/inspect"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
@@ -173,7 +175,39 @@ func (w *Workspace) absorb(ctx context.Context, pageID, twinID commit.ID) (confl
 	return conflicts, err
 }
 
-// awaitLatest is await with the edits of the connected members, since concurrent merges of different versions repeat texts.
+// mergeAgainTime bounds the merge that follows a withdrawal, which may have to fetch its twin.
+const mergeAgainTime = time.Minute
+
+// MergeAgain merges, in the background, the twins of which a change has withdrawn a merge: only that may have read some of
+// their edits. After a failure or a crash they are listed as due. The document is locked.
+func (d *Doc) MergeAgain(c *stored.Change) {
+	w := d.Workspace()
+	if w == nil || len(c.Own) == 0 {
+		return
+	}
+	twins, err := inspect.WithdrawnTwins(c.State.Core, c.Own)
+	if err != nil {
+		d.set.Log.Info("find withdrawn merges", "doc", d.id, "err", err)
+	}
+	for _, twin := range twins {
+		d.set.Spawn(func() {
+			if err := w.mergeAgain(d.id, twin); err != nil {
+				d.set.Log.Info("merge a twin again", "doc", d.id, "twin", twin, "err", err)
+			}
+		})
+	}
+}
+
+func (w *Workspace) mergeAgain(page, twin commit.ID) error {
+	ctx, cancel := context.WithTimeout(context.Background(), mergeAgainTime)
+	defer cancel()
+	return w.Call(ctx, "merge a twin in", func(ctx context.Context, _ *workspace.Listing) error {
+		_, err := w.absorb(ctx, page, twin)
+		return err
+	})
+}
+
+// awaitLatest is await with the edits of the connected members, which spares most concurrent merges their withdrawal.
 func (w *Workspace) awaitLatest(ctx context.Context, id commit.ID) (*Doc, error) {
 	_, err := w.await(ctx, id)
 	d := w.space.doc(id)

@@ -1,0 +1,252 @@
+// Package receipt reads the record that a page keeps of its merges of a twin, and decides which of them stand. Package
+// absorb writes the merges, and package repair withdraws those that have lost.
+//
+// The record lies among the members' names, which every release hides from apps and exports:
+//
+//	$merged:TWIN/KEY      a receipt: see Receipt.Encode
+//	$merged:TWIN/NUMBER   a receipt of release 0.6.0, from 0 on, which begins at the digest
+//	$merged:TWIN/HASH     a tally: the sum that merges have added to the counter whose path has this hash
+//
+// Invariant: the merges that stand form a chain, and follow from the page's state alone.
+package receipt
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
+	"github.com/p2pnode/p2pnode/internal/base/docitem"
+)
+
+const (
+	recordPrefix = "$merged:"
+	markerPrefix = marker.Migration + recordPrefix
+
+	keySize    = 8
+	headerSize = 1 + 2*keySize
+	idSize     = len(commit.ID{})
+)
+
+// Key names a receipt, or is the beginning of a page's ID. The zero Key stands for none.
+type Key [keySize]byte
+
+func (k Key) String() string { return hex.EncodeToString(k[:]) }
+
+func parseKey(text string) (Key, bool) {
+	data, err := hex.DecodeString(text)
+	if err != nil || len(data) != keySize {
+		return Key{}, false
+	}
+	return Key(data), Key(data) != Key{} && Key(data).String() == text
+}
+
+// A Receipt names a version of the twin that a merge has read.
+type Receipt struct {
+	Key       Key
+	Commit    int // that has written it
+	Withdrawn bool
+	Parent    Key // the last receipt that stood for its author
+	Page      Key // into which the twin was merged
+	Digest    commit.Digest
+	Gen       uint64 // the twin's greatest; it tells heads that are compacted from those that have yet to arrive
+	Heads     []commit.ID
+}
+
+// Encode returns the value of a receipt's register:
+//
+//	1 if it is withdrawn, else 0; parent (8 bytes); page (8); digest (32); generation (8, big-endian); heads (32 each)
+func (r Receipt) Encode() []byte {
+	data := slices.Concat([]byte{0}, r.Parent[:], r.Page[:], r.Digest[:])
+	if r.Withdrawn {
+		data[0] = 1
+	}
+	data = binary.BigEndian.AppendUint64(data, r.Gen)
+	for _, id := range r.Heads {
+		data = append(data, id[:]...)
+	}
+	value, _ := commit.AppendValue(nil, data) // bytes are a valid value
+	return value
+}
+
+// decode reads a receipt whose header has some size, which is 0 for a numbered one.
+func decode(dot state.Dot, header int) (r Receipt, ok bool) {
+	data, _ := commit.Value([]byte(dot.Value)).([]byte)
+	heads := header + sha256.Size + 8
+	if len(data) <= heads || len(data[heads:])%idSize != 0 {
+		return r, false
+	}
+	r = Receipt{Commit: dot.Commit, Digest: commit.Digest(data[header:]), Gen: binary.BigEndian.Uint64(data[heads-8:])}
+	if header > 0 {
+		r.Withdrawn, r.Parent, r.Page = data[0] != 0, Key(data[1:]), Key(data[1+keySize:])
+	}
+	for id := range slices.Chunk(data[heads:], idSize) {
+		r.Heads = append(r.Heads, commit.ID(id))
+	}
+	return r, true
+}
+
+// Record is what a page knows of its merges of one twin.
+type Record struct {
+	Twin     string    // its ID
+	Standing []Receipt // the latest last
+	Lost     []Receipt
+	numbered []Receipt // the last ones, which are concurrent
+}
+
+// Path returns the names that lead to the record's map.
+func (r Record) Path() []state.Name {
+	return []state.Name{{Key: docitem.NamesKey, Kind: commit.Map}, {Key: recordPrefix + r.Twin, Kind: commit.Map}}
+}
+
+// PathOf returns those that lead to a receipt.
+func (r Record) PathOf(key Key) []state.Name {
+	return append(r.Path(), state.Name{Key: key.String(), Kind: commit.Register})
+}
+
+// Read returns a page's record of a twin. It skips malformed receipts.
+func Read(root *state.Object, page commit.ID, twin string) Record {
+	r := Record{Twin: twin}
+	o := root.Descend(r.Path())
+	if o == nil {
+		return r
+	}
+	r.numbered = lastNumbered(o)
+
+	all := receiptsIn(o)
+	best := make(map[Key]Receipt) // by parent
+	for _, x := range all {
+		if rival, ok := best[x.Parent]; !x.Withdrawn && (!ok || x.beats(rival, Key(page[:]))) {
+			best[x.Parent] = x
+		}
+	}
+	stands := make(map[Key]bool)
+	for x, ok := best[Key{}]; ok; x, ok = best[x.Key] { // each key has one parent, so no cycle is reached
+		r.Standing = append(r.Standing, x)
+		stands[x.Key] = true
+	}
+	r.Lost = slices.DeleteFunc(all, func(x Receipt) bool { return stands[x.Key] })
+	return r
+}
+
+// beats ranks rivals. A receipt that has come with another twin wins, since its part of that merge cannot be withdrawn.
+func (r Receipt) beats(rival Receipt, page Key) bool {
+	if (r.Page == page) != (rival.Page == page) {
+		return rival.Page == page
+	}
+	return cmp.Or(cmp.Compare(r.Gen, rival.Gen), bytes.Compare(r.Key[:], rival.Key[:])) > 0
+}
+
+func receiptsIn(record *state.Object) (list []Receipt) {
+	for _, o := range record.Children() {
+		key, ok := parseKey(o.Name.Key)
+		if !ok || o.Name.Kind != commit.Register || !o.Content.Live() {
+			continue
+		}
+
+		// Several values are one receipt that was withdrawn or passed on twice. The greatest is the withdrawn one.
+		dot := slices.MaxFunc(o.Content.(*state.Register).Dots, func(a, b state.Dot) int { return strings.Compare(a.Value, b.Value) })
+		if r, ok := decode(dot, headerSize); ok {
+			r.Key = key
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+// lastNumbered returns the receipts before the first missing number.
+func lastNumbered(record *state.Object) (list []Receipt) {
+	at := func(number int) *state.Object {
+		return record.Child(state.Name{Key: strconv.Itoa(number), Kind: commit.Register})
+	}
+	free := 0
+	for at(free).IsThere() {
+		free++
+	}
+	if free == 0 {
+		return nil
+	}
+	for _, dot := range at(free - 1).Content.(*state.Register).Dots {
+		if r, ok := decode(dot, 0); ok {
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+// twins returns the twins of which a page has records.
+func twins(root *state.Object) (ids []string) {
+	names := root.Child(state.Name{Key: docitem.NamesKey, Kind: commit.Map})
+	if names == nil {
+		return nil
+	}
+	for _, o := range names.Children() {
+		if twin, ok := strings.CutPrefix(o.Name.Key, recordPrefix); ok && o.Name.Kind == commit.Map {
+			ids = append(ids, twin)
+		}
+	}
+	return ids
+}
+
+// HasAny reports whether a page has a record.
+func HasAny(root *state.Object) bool { return len(twins(root)) > 0 }
+
+// All returns a page's records of all its twins.
+func All(root *state.Object, page commit.ID) (records []Record) {
+	for _, twin := range twins(root) {
+		records = append(records, Read(root, page, twin))
+	}
+	return records
+}
+
+// Last returns the receipts whose versions together are what the page has of the twin.
+func (r Record) Last() []Receipt {
+	if n := len(r.Standing); n > 0 {
+		return r.Standing[n-1:]
+	}
+	return r.numbered
+}
+
+// Marker returns the marker of the merge that writes a receipt.
+func (r Record) Marker(key Key) string { return markerPrefix + r.Twin + "/" + key.String() }
+
+// IsMerge reports whether a marker is that of a merge of this twin, by any release.
+func (r Record) IsMerge(m string) bool { return strings.HasPrefix(m, markerPrefix+r.Twin) }
+
+// Loser returns the receipt of the merge with a marker, if that has lost.
+func (r Record) Loser(m string) (Receipt, bool) {
+	twin, key, _ := ParseMarker(m)
+	i := slices.IndexFunc(r.Lost, func(x Receipt) bool { return x.Key == key })
+	if twin != r.Twin || i < 0 {
+		return Receipt{}, false
+	}
+	return r.Lost[i], true
+}
+
+// IsAnyMerge reports whether a marker is that of a merge of any twin, by any release.
+func IsAnyMerge(m string) bool { return strings.HasPrefix(m, markerPrefix) }
+
+// ParseMarker is the reverse of [Record.Marker]. To it a merge of release 0.6.0 is a migration like any other.
+func ParseMarker(m string) (twin string, key Key, ok bool) {
+	rest, isMerge := strings.CutPrefix(m, markerPrefix)
+	twin, text, _ := strings.Cut(rest, "/")
+	if key, ok = parseKey(text); !ok || !isMerge {
+		return "", Key{}, false
+	}
+	return twin, key, true
+}
+
+// TwinAt returns the twin in whose record an object lies.
+func TwinAt(path []state.Name) (twin string, ok bool) {
+	if len(path) != 3 || path[0].Key != docitem.NamesKey {
+		return "", false
+	}
+	return strings.CutPrefix(path[1].Key, recordPrefix)
+}

@@ -1,0 +1,75 @@
+package repair
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
+	"github.com/p2pnode/p2pnode/crdt/internal/state"
+)
+
+// A merge of a twin is a migration without rivals by name, since its result depends on another document. The receipts
+// decide whether it has lost. It is then withdrawn whole, and a further merge brings what only it had read.
+
+// mergesTwin reports whether the changeset is a merge that package receipt ranks.
+func (s *changeset) mergesTwin() bool {
+	_, _, ok := receipt.ParseMarker(s.marker)
+	return ok
+}
+
+// record returns the record to which a merge belongs.
+func (r *ranking) record(merge *changeset) receipt.Record {
+	twin, _, _ := receipt.ParseMarker(merge.marker)
+	if _, known := r.records[twin]; !known {
+		r.records[twin] = r.Record(twin)
+	}
+	return r.records[twin]
+}
+
+// correctMerge takes back what a merge that has lost has added to the object.
+func (c *correction) correctMerge() {
+	record := c.record(c.own)
+	lost, hasLost := record.Loser(c.own.marker)
+	switch kind := c.target.Kind; {
+	case !hasLost:
+	case kind == commit.Counter && slices.ContainsFunc(c.target.Dots, c.isOwn):
+		c.settle(state.Sum{}, append(c.repairs(marker.Correction, c.own), c.own))
+	case c.target.ordered():
+		c.withdraw(c.mergesInto(c.successors(record)))
+	case slices.Equal(c.path, record.PathOf(lost.Key)) && !lost.Withdrawn:
+		lost.Withdrawn = true
+		c.Add(c.path, commit.Op{Code: commit.OpSet, Data: lost.Encode()})
+	}
+}
+
+// successors returns the standing merges that a lost one has not seen.
+func (c *correction) successors(record receipt.Record) (list []*changeset) {
+	for _, r := range record.Standing {
+		if s := c.all.byCommit[r.Commit]; s != nil && !c.saw(c.own.first(), s) && !slices.Contains(list, s) {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// mergesInto pairs each insertion of a lost merge with all that its successors have inserted in that place.
+func (c *correction) mergesInto(successors []*changeset) (merges []merge) {
+	k := c.contestAmong(successors)
+	for _, mine := range k.insertions[c.own] {
+		var theirs *insertion
+		for _, run := range successors {
+			if partner := k.partnerOf(mine, run); partner != nil {
+				theirs = cmp.Or(theirs, &insertion{run: run})
+				theirs.elements = append(theirs.elements, partner.elements...)
+			}
+		}
+		if theirs != nil {
+			slices.SortStableFunc(theirs.elements, func(a, b element) int { return a.index - b.index })
+			theirs.data = dataOf(theirs.elements)
+		}
+		merges = append(merges, merge{mine, theirs})
+	}
+	return merges
+}
