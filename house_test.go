@@ -82,8 +82,9 @@ var replicaLayers = map[string]string{
 	"membersync": "stored station carrier meshsync",
 	"membership": "stored station carrier meshsync membersync",
 	"compaction": "stored membersync",
+	"confirm":    "stored membersync",
 	"recovery":   "stored station membersync membership",
-	"spaces":     "stored station carrier meshsync membersync membership recovery",
+	"spaces":     "stored station carrier meshsync membersync membership recovery confirm",
 	"departure":  "stored membersync spaces",
 }
 

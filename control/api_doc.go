@@ -38,6 +38,8 @@ type Doc struct {
 	Workspace bool `json:"workspace,omitempty"`
 	// RemovedBy is the device that removed this one from a private document, once a member has proven that.
 	RemovedBy string `json:"removed_by,omitempty"`
+	// Unconfirmed is set while the node refuses edits: see Client.ConfirmDoc. A list of documents may lack a void removal.
+	Unconfirmed *Unconfirmed `json:"unconfirmed,omitempty"`
 	// Locked counts the commits that reads omit because a key is missing. A list of documents leaves it out.
 	Locked int `json:"locked,omitempty"`
 }
@@ -257,6 +259,8 @@ func docOf(ctx context.Context, d *replica.Doc) (any, error) {
 	x, err := summaryOf(ctx, d)
 	if err == nil && x.Private && x.Damaged == "" {
 		x.Locked, err = d.Locked(ctx)
+		u, _ := d.Unconfirmed(ctx) // now that it is loaded; Locked has reported any failure
+		x.Unconfirmed = unconfirmedOf(u)
 	}
 	return x, err
 }
@@ -282,6 +286,9 @@ func summaryOf(ctx context.Context, d *replica.Doc) (Doc, error) {
 	}
 	if w, unread := d.LostWork(ctx); unread == nil && !w.Empty() { // damage is reported above
 		x.LostWork = new(lostWorkOf(w))
+	}
+	if u, unread := d.Unconfirmed(ctx); unread == nil {
+		x.Unconfirmed = unconfirmedOf(u)
 	}
 	versions, unread := d.Recoverable(ctx)
 	if !errors.Is(unread, replica.ErrDamaged) {

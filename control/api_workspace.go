@@ -29,13 +29,15 @@ type PendingDoc struct {
 
 // WorkspaceStatus says whether all documents have the members of their workspace, on this node.
 type WorkspaceStatus struct {
-	// Complete means that no document is pending, and no removal is void.
+	// Complete means that no document is pending, no removal is void, and the members are confirmed.
 	Complete bool         `json:"complete"`
 	Pending  []PendingDoc `json:"pending"`
 	// LostWork is as in Doc, for all documents. A removal leaves it out.
 	LostWork *LostWork `json:"lost_work,omitempty"`
 	// VoidRemovals lists the members that this node has removed or demoted in vain. A removal leaves it out.
 	VoidRemovals []Member `json:"void_removals,omitempty"`
+	// Unconfirmed is as in Doc, for all documents. A removal leaves it out.
+	Unconfirmed *Unconfirmed `json:"unconfirmed,omitempty"`
 }
 
 // WorkspaceRemoval is the outcome of RevokeInWorkspace.
@@ -221,7 +223,12 @@ func fullStatusOf(ctx context.Context, w *replica.Workspace, pending []replica.P
 		return status, err
 	}
 	status.VoidRemovals = convert(void, memberOf)
-	status.Complete = status.Complete && len(void) == 0
+	unconfirmed, err := w.Index().Unconfirmed(ctx)
+	if err != nil {
+		return status, err
+	}
+	status.Unconfirmed = unconfirmedOf(unconfirmed)
+	status.Complete = status.Complete && len(void) == 0 && status.Unconfirmed == nil
 
 	lost, err := w.Index().LostWork(ctx)
 	if !lost.Empty() {

@@ -104,6 +104,7 @@ func specificClasses() []class {
 		{CodeUsage, "any device can claim that: ask the member whether the card is theirs, and if so add --same-person", false, is(replica.ErrPerson)},
 		{CodeUsage, "", false, is(replica.ErrLinked)},
 		{CodePartial, "to get such edits back, sync with that device, make the member a writer again, and repeat the command", false, as[*replica.UnfetchedError]},
+		{CodeAuth, "to list the members: p2pnode doc members NAME", true, is(replica.ErrUnconfirmed)},
 		// Workspaces
 		{CodeAuth, "to see what it needs: p2pnode workspace status WORKSPACE", true, is(replica.ErrHeld)},
 		{CodeUsage, "to list the workspaces: p2pnode workspace ls", false, is(replica.ErrInWorkspace, replica.ErrNoWorkspace)},

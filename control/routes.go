@@ -157,6 +157,8 @@ func (s *server) docRoutes() []route {
 		{"POST", "doc/rm", s.events(onDocWith(s, (*params).place, s.docRemove))},
 		{"GET", "doc/watch", s.events(endless(s.onDoc(s.docWatch)))},
 		{"POST", "doc/text", s.upload(s.docText)},
+		// api_doc_confirm.go
+		{"POST", "doc/confirm", s.events(s.onDoc(s.docConfirm))},
 		// api_doc_save.go
 		{"POST", "doc/save", s.upload(s.docSave)},
 		// api_doc_history.go

@@ -23,6 +23,8 @@ func privateMethods() []method {
 		}},
 		{"replica.Doc.Devices", onPrivate, nil},
 		{"replica.Doc.Locked", onPrivate, nil},
+		{"replica.Doc.Unconfirmed", onPrivate, nil},
+		{"replica.Doc.Confirm", onPrivate, nil},
 		{"replica.Doc.Private", onPrivate, nil},
 	}
 }

@@ -141,6 +141,9 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.openPeerScores(ctx); err != nil {
 		return nil, err
 	}
+	if err := n.distrustMembers(ctx); err != nil { // before the next call ends Mixed
+		return nil, err
+	}
 	if err := n.hideStrays(ctx); err != nil {
 		return nil, err
 	}

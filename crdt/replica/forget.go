@@ -175,6 +175,9 @@ func (r *Replica) purgeKeys(ctx context.Context, id commit.ID, due *erasure) err
 			return err
 		}
 	}
+	if err := r.confirmations.Forget(ctx, id); err != nil {
+		return err
+	}
 	if err := r.set.Dropped.Delete(ctx, id); err != nil { // before Purge, which removes the marker that makes a restart try again
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/archive"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/candidate"
@@ -29,7 +30,7 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 	if err != nil {
 		return nil, err
 	}
-	d, b, created, err := r.ensureArchive(ctx, a, HideTickets(name), false)
+	d, b, created, err := r.addArchive(ctx, a, HideTickets(name), false, nil)
 	if err != nil || created {
 		return d, err
 	}
@@ -46,15 +47,24 @@ func (r *Replica) Import(ctx context.Context, in io.Reader, name string) (_ *Doc
 	return d, nil
 }
 
-// ensureArchive verifies an archive, and adds its document if that is new. Otherwise the caller must pass the candidate
-// to absorb. An arriving document is only the first part of its history.
-func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name string, arriving bool) (d *Doc, b *candidate.Candidate, created bool, err error) {
+// ensureArchive is addArchive for a backup, whose new documents are unconfirmed.
+func (r *Replica) ensureArchive(ctx context.Context, a *archive.Archive, name string, arriving bool) (*Doc, *candidate.Candidate, bool, error) {
+	return r.addArchive(ctx, a, name, arriving, r.noteRestored)
+}
+
+// addArchive verifies an archive, and adds its document if that is new. Otherwise the caller must pass the candidate
+// to absorb. An arriving document is only the first part of its history. beforePrivate may be nil.
+func (r *Replica) addArchive(ctx context.Context, a *archive.Archive, name string, arriving bool,
+	beforePrivate func(context.Context, *crdt.Doc) error) (d *Doc, b *candidate.Candidate, created bool, err error) {
 	if err := guardArchive(a, func() (err error) { b, err = candidate.FromArchive(r.set, a); return err }); err != nil {
 		return nil, nil, false, err
 	}
 	h, err := b.History()
 	if err == nil && h.Private {
 		err = r.dropPlaceholder(ctx, a.Doc)
+	}
+	if err == nil && h.Private && beforePrivate != nil {
+		err = beforePrivate(ctx, b.Core)
 	}
 	if err != nil {
 		return nil, nil, false, err

@@ -44,6 +44,7 @@ func (x *privateShelf) open(doc *Doc) (version, syncer.Syncer) {
 	d.stored.Init(x.replica.set, stored.Entry{ID: d.id, Name: d.name, Private: true}, d)
 	d.carrier = carrier.New(&d.stored, &x.replica.station)
 	d.place = x.replica.spaces.NewDoc(d.carrier, d.noteRemoval)
+	d.place.BindConfirmation(x.replica.confirmations, d.isIndex) // no user can name the list of linked devices
 	d.members = d.place.Members()
 	d.mesh = d.members.Mesh()
 	d.compaction = compaction.New(x.replica.o.compaction(), d.members, d.IsKeeper)

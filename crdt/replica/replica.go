@@ -69,6 +69,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/confirm"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/departure"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
@@ -115,22 +116,23 @@ var ErrDamaged = store.ErrDamaged
 
 // Replica holds a node's documents. It is safe for concurrent use.
 type Replica struct {
-	o            Options
-	calls        *lifetime.Lifetime // covers Run, Join, Import and Export, which Close interrupts
-	set          *stored.Set
-	station      station.Station
-	closing      sync.Once
-	author       commit.Author
-	store        *store.Store
-	log          *slog.Logger
-	links        *linked.Device
-	spaces       *spaces.Set
-	departures   departure.Preparer
-	mesh         *meshsync.Mesh
-	addresses    *addrbook.Book
-	keeperServer *keeper.Server
-	keeperClient *keeper.Client
-	onOnline     atomic.Pointer[func()]
+	o             Options
+	calls         *lifetime.Lifetime // covers Run, Join, Import and Export, which Close interrupts
+	set           *stored.Set
+	station       station.Station
+	closing       sync.Once
+	author        commit.Author
+	store         *store.Store
+	log           *slog.Logger
+	links         *linked.Device
+	spaces        *spaces.Set
+	confirmations *confirm.Set
+	departures    departure.Preparer
+	mesh          *meshsync.Mesh
+	addresses     *addrbook.Book
+	keeperServer  *keeper.Server
+	keeperClient  *keeper.Client
+	onOnline      atomic.Pointer[func()]
 
 	mu      sync.Mutex // guards the following
 	docs    map[commit.ID]*Doc
@@ -202,6 +204,9 @@ func (r *Replica) openDocs(ctx context.Context) error {
 	}
 	r.addresses, err = addrbook.Open(ctx, r.store, r.o.Host, r.author)
 	if err != nil {
+		return err
+	}
+	if r.confirmations, err = confirm.Open(ctx, r.set); err != nil {
 		return err
 	}
 	r.mesh = meshsync.New(r.private.meshOptions())

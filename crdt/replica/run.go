@@ -113,6 +113,7 @@ func (r *Replica) run(ctx context.Context) {
 	})
 	r.station.Background(r.links.Run)
 	r.station.Background(r.spaces.Run)
+	r.station.Background(r.askAfterRestore)
 	r.station.Background(r.keeperClient.Run)
 
 	// Shut down: end the documents' goroutines, then accept no more requests, and last end those in progress.

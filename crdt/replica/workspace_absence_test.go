@@ -75,6 +75,7 @@ func TestWorkspaceReappliesNoWorkOfARemovedCreator(t *testing.T) {
 		settle()
 		offline(o.bob)
 		edit(t, notes, set("v", 2))
+		must.Get(heir.acme().Index().Confirm(o.ctx)) // Cem has not answered since the restore
 		heir.dismiss(o.bob, &o.key)
 		o.bob.carry("acme/notes", heir)
 

@@ -155,6 +155,9 @@ func (s *story) restoreBackup(who int) {
 	for _, d := range backup.Docs() {
 		s.done(failure(restored.Restore(s.ctx, d, replica.RestoreOptions{Name: d.Name()})))
 	}
+	for _, w := range must.Get(restored.Workspaces(s.ctx)) {
+		must.Get(w.Index().Confirm(s.ctx)) // the backup lacks nothing that the device knew
+	}
 	must.Succeed(s.t, backup.Close(), restored.Close())
 	p.run(byte(who+1), s.options())
 }

@@ -139,7 +139,7 @@ func (s *story) log(format string, args ...any) {
 // done reports whether a step has succeeded. The rules may refuse it; any other error is a failure.
 func (s *story) done(err error) bool {
 	s.t.Helper()
-	refusals := []error{nil, crdt.ErrRole, crdt.ErrLocked, crdt.ErrMember, replica.ErrHeld, replica.ErrUnknown, replica.ErrEmpty}
+	refusals := []error{nil, crdt.ErrRole, crdt.ErrLocked, crdt.ErrMember, replica.ErrHeld, replica.ErrUnconfirmed, replica.ErrUnknown, replica.ErrEmpty}
 	if !slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) }) {
 		s.t.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func (s *story) begin(l *lab) {
 		s.ownNewPages()
 	}
 	for _, p := range s.people[1:] {
-		s.people[0].carry("acme", p)
+		must.Get(s.people[0].carry("acme", p).Confirm(s.ctx))
 	}
 	s.connect(s.devices()...)
 	s.create(choose(s, 0, 2, 2))

@@ -83,12 +83,16 @@ func TestTwinsAreMergedByAllAtOnce(t *testing.T) {
 func TestTwinsLeaveARepeatedMergeToItsCorrection(t *testing.T) {
 	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
 		ids := o.twins(o.ann, o.bob)
+		edit(t, o.cem.open(ids[0]), set("seen", true))
 		offline(o.ann, o.bob, o.cem)
 		for _, p := range []*person{o.ann, o.bob} {
 			p.merges("b/a [b a] 2, 0 conflicts")
 			p.carry(ids[0], o.cem)
 		}
 		must.Get(o.cem.acme().Merge(o.ctx, "today"))
+		if text := view(t, o.cem.open(ids[0]))["text"]; text != "b\na" {
+			t.Errorf("while the authors of the merges are away, the page has %q", text)
+		}
 
 		online(o.ann, o.bob, o.cem)
 		if count := view(t, o.cem.open(ids[0]))["count"]; count != int64(2) {

@@ -144,7 +144,7 @@ func (v *Reviewer) lostMerges(read *core.Reader) (firsts []int) {
 			for read.Marker(h.Graph.Parents(nil, n)[0]) == m {
 				n = h.Graph.Parents(nil, n)[0]
 			}
-			if h.AuthorOf(n) == d.Author || !v.mayCorrect(h.AuthorOf(n)) {
+			if h.AuthorOf(n) == d.Author || !v.mayCorrect(h.AuthorOf(n)) || record.Repeats(r) {
 				firsts = append(firsts, n)
 			}
 		}

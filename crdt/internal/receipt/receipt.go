@@ -230,6 +230,11 @@ func (r Record) Loser(m string) (Receipt, bool) {
 	return r.Lost[i], true
 }
 
+// Repeats reports whether a lost merge has yet to be withdrawn, and has read the same content as one that stands.
+func (r Record) Repeats(lost Receipt) bool {
+	return !lost.Withdrawn && slices.ContainsFunc(r.Standing, func(x Receipt) bool { return x.Digest == lost.Digest })
+}
+
 // IsAnyMerge reports whether a marker is that of a merge of any twin, by any release.
 func IsAnyMerge(m string) bool { return strings.HasPrefix(m, markerPrefix) }
 
@@ -237,7 +242,8 @@ func IsAnyMerge(m string) bool { return strings.HasPrefix(m, markerPrefix) }
 func ParseMarker(m string) (twin string, key Key, ok bool) {
 	rest, isMerge := strings.CutPrefix(m, markerPrefix)
 	twin, text, _ := strings.Cut(rest, "/")
-	if key, ok = parseKey(text); !ok || !isMerge {
+	key, ok = parseKey(text)
+	if !ok || !isMerge {
 		return "", Key{}, false
 	}
 	return twin, key, true

@@ -39,6 +39,7 @@ func (c *correction) correct() {
 	switch {
 	case c.own.mergesTwin() && (isRecord || e.adds()):
 		c.repairAs(marker.Correction, c.correctMerge)
+		c.helpWithdraw()
 	case kind == commit.Register && e.set:
 		c.repairAs(marker.Correction, c.register)
 	case kind != commit.Counter && !c.target.ordered(): // a map, or a register that it has only cleared

@@ -44,6 +44,17 @@ func (c *correction) correctMerge() {
 	}
 }
 
+// helpWithdraw deletes a copy whose steward may be away, if a standing merge has read the same content. Any number of
+// writers may do that, since it inserts nothing.
+func (c *correction) helpWithdraw() {
+	record := c.record(c.own)
+	lost, hasLost := record.Loser(c.own.marker)
+	if hasLost && record.Repeats(lost) && c.target.ordered() && c.steward() != c.Author {
+		c.isHelping = true
+		c.repair(marker.Correction, c.correctMerge)
+	}
+}
+
 // successors returns the standing merges that a lost one has not seen.
 func (c *correction) successors(record receipt.Record) (list []*changeset) {
 	for _, r := range record.Standing {

@@ -32,7 +32,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
-// Doctor holds the parts of a node that the checks read. All but Disk, Stalled, Folders, Files, Keeping and Network are required.
+// Doctor holds the parts of a node that the checks read. All but Disk, Stalled, Folders, Files, Restored, Keeping and Network are required.
 type Doctor struct {
 	Blocks    block.Getter // local ones alone
 	Sizes     Sizer
@@ -46,8 +46,9 @@ type Doctor struct {
 	Standing  *peerscore.Book
 	Clocks    *p2phost.Clocks
 	Tickets   Tickets
-	Keeping   *Keeping // nil unless the node is a keeper of documents
-	Network            // zero while the node is offline
+	Restored  func(context.Context) int // counts the documents whose members await a confirmation
+	Keeping   *Keeping                  // nil unless the node is a keeper of documents
+	Network                             // zero while the node is offline
 }
 
 // Network holds the parts of a node that is online.
@@ -97,6 +98,9 @@ func (d *Doctor) checks(ctx context.Context) []check {
 	}
 	if f := d.checkPaused(ctx); f.State != OK {
 		list = append(list, check{"shares", func(context.Context) Finding { return f }})
+	}
+	if f := d.checkRestored(ctx); f.State != OK {
+		list = append(list, check{"documents", func(context.Context) Finding { return f }})
 	}
 	if roots := d.inPlaceRoots(ctx); len(roots) > 0 {
 		list = append(list, check{"in-place", func(ctx context.Context) Finding { return d.checkInPlace(ctx, roots...) }})

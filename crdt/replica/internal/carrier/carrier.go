@@ -38,6 +38,7 @@ type Doc struct {
 	station *station.Station
 	route   Route
 	syncer  syncer.Syncer
+	pulled  func(from peer.ID) // or nil
 
 	pullers       pullers
 	proven        proven.Set
@@ -54,6 +55,9 @@ func (d *Doc) Bind(route Route, s syncer.Syncer) {
 	d.route = route
 	d.syncer = s
 }
+
+// OnPulled has f called after each pull from a member that has brought all its commits. Call it before the first request.
+func (d *Doc) OnPulled(f func(from peer.ID)) { d.pulled = f }
 
 // Stored returns the document.
 func (d *Doc) Stored() *stored.Doc { return d.stored }

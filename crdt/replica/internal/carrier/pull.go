@@ -180,6 +180,9 @@ func (x Source) unpack(ctx context.Context, r io.Reader) (applied int, err error
 		section, err := bundle.Next()
 		if err != nil {
 			err = u.end(ctx, err)
+			if err == nil && u.refused == nil && x.doc.pulled != nil {
+				x.doc.pulled(x.from)
+			}
 			return u.applied, err
 		}
 		if err := u.take(ctx, section); err != nil {

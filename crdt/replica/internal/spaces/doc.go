@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/inspect"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/confirm"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
@@ -37,7 +38,10 @@ type Doc struct {
 	members  *membersync.Doc
 	supplier *membership.Supplier
 
-	arriving atomic.Bool
+	confirmation *confirm.Doc
+	isExempt     func() bool // from that
+	arriving     atomic.Bool
+	owedTo       atomic.Pointer[commit.ID] // the page that awaits this twin's content: see MergeAgain
 
 	// The following change while the document is locked.
 	space      atomic.Pointer[space]          // nil for an unrelated document, and before the first load
@@ -112,7 +116,7 @@ func (d *Doc) NoteLog(s *stored.State, amended bool) {
 	in := inSpace(s)
 	loaded := !in.noted
 	if loaded {
-		s.Core.Hold(func() error { return d.hold(s) })
+		s.Core.Hold(func() error { return d.refusal(s) })
 	}
 	wasEmpty := !loaded && !in.begun
 	in.noted = true
@@ -128,6 +132,7 @@ func (d *Doc) NoteLog(s *stored.State, amended bool) {
 			d.noteAmendments(s, key)
 			d.amendments = n
 		}
+		d.reviewConfirmation(s)
 	}
 
 	// A log that another history has replaced comes without a change that would tell the difference.
@@ -283,6 +288,10 @@ func reviewBy(s *stored.State, team *workspace.Team) *workspace.Review {
 // possible at once, and runs the edit again.
 func WhenReleased[T any](ctx context.Context, d *Doc, edit func() (T, error)) (T, error) {
 	v, err := edit()
+	if errors.Is(err, confirm.ErrUnconfirmed) {
+		d.Confirmation().AskMembers(ctx)
+		v, err = edit()
+	}
 	if !errors.Is(err, workspace.ErrHeld) || d == nil {
 		return v, err
 	}

@@ -3,6 +3,7 @@ package spaces
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -179,32 +180,44 @@ func (w *Workspace) absorb(ctx context.Context, pageID, twinID commit.ID) (confl
 const mergeAgainTime = time.Minute
 
 // MergeAgain merges, in the background, the twins of which a change has withdrawn a merge: only that may have read some of
-// their edits. After a failure or a crash they are listed as due. The document is locked.
+// their edits. A twin that lacks the standing version is tried again when commits arrive. After another failure, or a
+// restart, it is listed as due. The document is locked.
 func (d *Doc) MergeAgain(c *stored.Change) {
 	w := d.Workspace()
-	if w == nil || len(c.Own) == 0 {
+	if w == nil {
 		return
 	}
+	if page := d.owedTo.Load(); page != nil && len(c.Report.Applied) > 0 {
+		d.set.Spawn(func() { w.mergeAgain(page, d.id) })
+	}
+
 	twins, err := inspect.WithdrawnTwins(c.State.Core, c.Own)
 	if err != nil {
 		d.set.Log.Info("find withdrawn merges", "doc", d.id, "err", err)
 	}
-	for _, twin := range twins {
-		d.set.Spawn(func() {
-			if err := w.mergeAgain(d.id, twin); err != nil {
-				d.set.Log.Info("merge a twin again", "doc", d.id, "twin", twin, "err", err)
-			}
-		})
+	for _, id := range twins {
+		page := new(d.id)
+		d.set.Spawn(func() { w.mergeAgain(page, id) })
 	}
 }
 
-func (w *Workspace) mergeAgain(page, twin commit.ID) error {
+func (w *Workspace) mergeAgain(page *commit.ID, twinID commit.ID) {
 	ctx, cancel := context.WithTimeout(context.Background(), mergeAgainTime)
 	defer cancel()
-	return w.Call(ctx, "merge a twin in", func(ctx context.Context, _ *workspace.Listing) error {
-		_, err := w.absorb(ctx, page, twin)
+	err := w.Call(ctx, "merge a twin in", func(ctx context.Context, _ *workspace.Listing) error {
+		twin := w.local(ctx, twinID)
+		if twin != nil {
+			twin.owedTo.Store(page)
+		}
+		_, err := w.absorb(ctx, *page, twinID)
+		if twin != nil && !errors.Is(err, crdt.ErrMissing) {
+			twin.owedTo.CompareAndSwap(page, nil)
+		}
 		return err
 	})
+	if err != nil {
+		w.index.set.Log.Info("merge a twin again", "doc", *page, "twin", twinID, "err", err)
+	}
 }
 
 // awaitLatest is await with the edits of the connected members, which spares most concurrent merges their withdrawal.

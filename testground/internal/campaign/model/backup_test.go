@@ -188,6 +188,7 @@ func restore(how form) func(*member, *file) {
 		note := func(text string) { b.split = b.split || strings.Contains(text, "split before a compaction") }
 		_, err := m.node.Restore(m.ctx(), []string{b.pathAs(how)}, node.RestoreOptions{Note: note})
 		require(err, backupIsComplete, "restore into the %s", m.name)
+		m.confirmMembers()
 		m.resumeShares(m.node)
 		maps.Copy(m.pins, b.pins)
 		maps.Copy(m.edits, b.edits)
@@ -245,4 +246,13 @@ func (m *member) rollBack(b *backup, dir string) {
 		m.adopt(t, g)
 	}
 	m.replaceRepo(dir)
+	m.confirmMembers()
+}
+
+// confirmMembers lets the member edit the documents that it has restored.
+func (m *member) confirmMembers() {
+	for _, d := range documentsOf(m.node).Docs() {
+		_, err := d.Confirm(m.ctx())
+		require(err, backupIsComplete, "confirm the members of a document of the %s", m.name)
+	}
 }

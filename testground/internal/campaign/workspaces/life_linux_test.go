@@ -170,6 +170,7 @@ func (x *team) restoreBackup(m *member) {
 	m.run("backup", backup)
 	m.node.Repo = x.t.TempDir()
 	m.run("restore", backup, "--key")
+	m.run("doc", "confirm", "acme")
 	m.resume()
 	m.run("gc")
 	x.keeper.run("gc")

@@ -27,7 +27,8 @@ func docCommand(a *app) *cobra.Command {
 	cmd := env.Group("doc", "Create, share and edit collaborative documents (CRDTs)",
 		docCreateCommand(a), docOpenCommand(a), docLsCommand(a), docGetCommand(a), docAtCommand(a), docSetCommand(a), docRmCommand(a), docEditCommand(a),
 		docWatchCommand(a), docLogCommand(a), docShareCommand(a), docWritersCommand(a),
-		docExportCommand(a), docImportCommand(a), docForgetCommand(a), docCompactCommand(a), docForkCommand(a), docCopyCommand(a), docRebuildCommand(a))
+		docExportCommand(a), docImportCommand(a), docForgetCommand(a), docCompactCommand(a), docForkCommand(a), docCopyCommand(a), docRebuildCommand(a),
+		docConfirmCommand(a))
 	cmd.AddCommand(slices.Concat(docMembersCommands(a), docKeeperCommands(a), docAttachCommands(a), docValuesCommands(a))...)
 	return cmd
 }
@@ -46,9 +47,10 @@ func (a *app) docNew(use, short string, args cobra.PositionalArgs, f func(cmd *c
 	}}
 }
 
-// noteRecoverable says how to get back work that a removal has taken out of a document.
+// noteRecoverable says how to get back work that a removal has taken out of a document, and how to edit it again.
 func (a *app) noteRecoverable(d control.Doc) {
 	a.noteLostWork(d)
+	a.noteUnconfirmed(d)
 	fork := "fork"
 	if d.Private {
 		fork = "fork --private"

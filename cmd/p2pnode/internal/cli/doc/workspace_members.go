@@ -121,7 +121,12 @@ func (a *app) settled(workspace string, s control.WorkspaceStatus, err error) er
 		return err
 	}
 	a.noteLostWork(control.Doc{ID: workspace, LostWork: s.LostWork})
-	return cmp.Or(a.Result(s, func() error { return a.printPending(s) }), voided(s.VoidRemovals), incomplete(workspace, s))
+	err = cmp.Or(a.Result(s, func() error { return a.printPending(s) }), voided(s.VoidRemovals), incomplete(workspace, s))
+	if e := unconfirmed(workspace, s.Unconfirmed); e != nil && err == nil {
+		return e
+	}
+	a.noteUnconfirmed(control.Doc{ID: workspace, Unconfirmed: s.Unconfirmed})
+	return err
 }
 
 // voided returns the error for removals that have not held, or nil.
@@ -141,6 +146,11 @@ func (a *app) printPending(s control.WorkspaceStatus) error {
 	}
 	for _, m := range s.VoidRemovals {
 		if err := a.Println("void", m.Author, m.Role); err != nil {
+			return err
+		}
+	}
+	if s.Unconfirmed != nil {
+		if err := a.Println("unconfirmed"); err != nil {
 			return err
 		}
 	}

@@ -86,7 +86,7 @@ func (a *app) noteRestored(r node.RestoreResult, o node.RestoreOptions) {
 		a.Note("restored %s: shares, attachments or unfinished downloads", env.Count(r.Roots, "other root"))
 	}
 	if r.Docs > 0 {
-		a.Note("restored %s", env.Count(r.Docs, "document"))
+		a.Note("restored %s; a private one with other members takes edits after a sync with a keeper or all of them, or after p2pnode doc confirm", env.Count(r.Docs, "document"))
 	}
 	if r.Keys > 0 {
 		a.Note("restored %s of IPNS names", env.Count(r.Keys, "key"))
