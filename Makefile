@@ -319,15 +319,15 @@ converge:
 	GOGC=800 $(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) \
 		-converge.long $(call size,10,100000) -converge.values $(call size,60,2000) -converge.broken=$(call size,false,true)
 
-# Several versions of an app share a document. In the later runs one device is release 0.3.0 or 0.4.0, built from the git history.
+# Several versions of an app share a document. In the later runs one device is release 0.6.0, built from the git history.
 .PHONY: evolve
 evolve:
 	$(GO) test -count=1 -timeout 3h -v -run '^TestIntent' ./crdt/app -histories.first $(FIRST) -histories $(call size,600,100000)
-	mkdir -p dist/_0.3.0 && git archive 2597e2ca | tar -x -C dist/_0.3.0
-	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentAcrossVersions$$' ./crdt/app -histories.first $(FIRST) -histories $(call size,100,2000) -histories.release $(CURDIR)/dist/_0.3.0
-	mkdir -p dist/_0.4.0 && git archive 68f11c2f | tar -x -C dist/_0.4.0
-	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentOfEdits$$' ./crdt/app -histories.first $(FIRST) -histories $(call size,100,5000) -histories.member $(CURDIR)/dist/_0.4.0
-	rm -r dist/_0.3.0 dist/_0.4.0
+	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentOfEdits$$' ./crdt/app -histories.first $(FIRST) -histories $(call size,300,100000) -histories.undo
+	mkdir -p dist/_0.6.0 && git archive aaf81967 | tar -x -C dist/_0.6.0
+	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentAcrossVersions$$' ./crdt/app -histories.first $(FIRST) -histories $(call size,100,2000) -histories.release $(CURDIR)/dist/_0.6.0
+	$(GO) test -count=1 -timeout 3h -v -run '^TestIntentOfEdits$$' ./crdt/app -histories.first $(FIRST) -histories $(call size,100,5000) -histories.member $(CURDIR)/dist/_0.6.0
+	rm -r dist/_0.6.0
 
 # Builds with a mistake each, which a simulation must find.
 broken:

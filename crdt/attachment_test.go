@@ -63,12 +63,14 @@ func TestBlobsFillCommits(t *testing.T) {
 		ann.keep(ann.Rekey(ann.key, 0))
 		var err error
 		for err == nil {
-			var values []any
-			for i := range 100 {
-				values = append(values, someBlob(total+i))
-			}
-			if err = ann.Update(func(tx *crdt.Tx) error { tx.List("list").Insert(total, values...); return nil }); err == nil {
-				total += len(values)
+			err = ann.Update(func(tx *crdt.Tx) error {
+				for i := range 100 {
+					tx.Map("list").Set(fmt.Sprint(total+i), someBlob(total+i))
+				}
+				return nil
+			})
+			if err == nil {
+				total += 100
 			}
 		}
 		if ann.keep(ann.Seal(ann.key, 0)); !errors.Is(err, crdt.ErrFull) {

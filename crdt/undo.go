@@ -10,8 +10,8 @@ import (
 // caller must seal. Later edits by others stay, and no change is reverted twice. An undone
 // commit counts as never made, so several authors can undo in any order.
 //
-//   - Its surviving insertions in a text or list are deleted. Content that it alone deleted is
-//     reinserted in place.
+//   - Its insertions in a text or list are hidden. The elements that it alone deleted show again,
+//     with their marks and cursors.
 //   - A register that still has its value gets the previous one.
 //   - Its additions to a counter are subtracted.
 //   - Set elements that it alone added are removed, and those that it alone removed are added.
@@ -26,10 +26,9 @@ import (
 // value of a counter, register, set or map, and on the first call after Restore, but applies only
 // the operations on the objects that it needs.
 //
-// An undo consists of ordinary edits, so it can override a concurrent edit until [Doc.CorrectUndos] is called.
-// Concurrent undos merge like edits, and each may restore content that the other removes. Reinserted text is a copy,
-// which later undos recognize by its content until it is deleted too: text that was deleted, restored and deleted again
-// may come back with another undo.
+// In texts and lists an undo merges with all concurrent edits and undos. Release 0.6.0 refuses its commit. Only if a
+// horizon was named since the undone commit does it insert copies instead. Other values get ordinary edits, which can
+// override a concurrent edit until [Doc.CorrectUndos] is called.
 func (d *Doc) Undo() error { return d.undos.Undo() }
 
 // Redo reverts the author's latest Undo that is not yet redone. The error is [ErrMissing] if
@@ -49,9 +48,8 @@ func (d *Doc) Revert(commits ...commit.ID) error { return d.undos.Revert(commits
 func (d *Doc) CrossesUndo(applied []block.Block) bool { return d.corrections.IsDue(applied) }
 
 // CorrectUndos makes the edits that the author's undos would have made, had the applied commits arrived before them.
-// It corrects registers, erased items, and restored texts and lists that have not been edited since; in the others it
-// repeats deletions. It corrects the author's migrations too: see [Tx.Migrate]. If all is right, it does nothing. Seal as for Undo; Undo and Redo pass over
-// these commits.
+// It corrects registers, sets and erased items, and the author's migrations too: see [Tx.Migrate]. If all is right, it
+// does nothing. Seal as for Undo; Undo and Redo pass over these commits.
 func (d *Doc) CorrectUndos(applied []block.Block) error { return d.corrections.Correct(applied) }
 
 // EraseDeleted removes the content that deleted items of lists and trees have kept for an undo, so that a later horizon

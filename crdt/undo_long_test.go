@@ -40,16 +40,19 @@ func TestUndoBigDelete(t *testing.T) {
 		name      string
 		fill, rid func(*crdt.Tx)
 		times     int
+		isOrdered bool // one operation shows it again
 	}{{
-		name:  "text",
-		fill:  func(tx *crdt.Tx) { tx.Text("x").Insert(tx.Text("x").Len()/2, strings.Repeat("0123456789", 10_000)) },
-		rid:   func(tx *crdt.Tx) { tx.Text("x").Delete(0, tx.Text("x").Len()) },
-		times: 3,
+		name:      "text",
+		fill:      func(tx *crdt.Tx) { tx.Text("x").Insert(tx.Text("x").Len()/2, strings.Repeat("0123456789", 10_000)) },
+		rid:       func(tx *crdt.Tx) { tx.Text("x").Delete(0, tx.Text("x").Len()) },
+		times:     3,
+		isOrdered: true,
 	}, {
-		name:  "text of wide letters, cleared",
-		fill:  func(tx *crdt.Tx) { tx.Text("x").Insert(0, strings.Repeat("a🙂é", 10_000)) },
-		rid:   func(tx *crdt.Tx) { tx.Remove("x") },
-		times: 5,
+		name:      "text of wide letters, cleared",
+		fill:      func(tx *crdt.Tx) { tx.Text("x").Insert(0, strings.Repeat("a🙂é", 10_000)) },
+		rid:       func(tx *crdt.Tx) { tx.Remove("x") },
+		times:     5,
+		isOrdered: true,
 	}, {
 		name: "list",
 		fill: func(tx *crdt.Tx) {
@@ -57,8 +60,9 @@ func TestUndoBigDelete(t *testing.T) {
 				tx.List("x").Insert(i, i, fmt.Sprint("value ", i))
 			}
 		},
-		rid:   func(tx *crdt.Tx) { tx.List("x").Delete(1, tx.List("x").Len()-2) },
-		times: 8,
+		rid:       func(tx *crdt.Tx) { tx.List("x").Delete(1, tx.List("x").Len()-2) },
+		times:     8,
+		isOrdered: true,
 	}, {
 		name: "values that fill a commit",
 		fill: func(tx *crdt.Tx) {
@@ -76,6 +80,15 @@ func TestUndoBigDelete(t *testing.T) {
 		},
 		rid:   func(tx *crdt.Tx) { tx.Remove("x") },
 		times: 3,
+	}, {
+		name: "more texts than a commit can be about",
+		fill: func(tx *crdt.Tx) {
+			for range 3000 {
+				tx.Map("x").Text(fmt.Sprint(rand.Uint64())).Insert(0, "text")
+			}
+		},
+		rid:   func(tx *crdt.Tx) { tx.Remove("x") },
+		times: 2,
 	}} {
 		t.Run(c.name, func(t *testing.T) {
 			r := group(t, 2)
@@ -86,8 +99,8 @@ func TestUndoBigDelete(t *testing.T) {
 			r[0].edit(c.rid)
 			gone := r[0].View()
 			for range 2 {
-				if n := undoAll(t, r[0], r[0].Undo); n < 2 {
-					t.Errorf("undone by %d commits, want more", n)
+				if n := undoAll(t, r[0], r[0].Undo); (n == 1) != c.isOrdered {
+					t.Errorf("undone by %d commits", n)
 				}
 				if !reflect.DeepEqual(r[0].View(), full) {
 					t.Fatal("what was deleted is not back")
@@ -110,10 +123,10 @@ func TestUndoBigDelete(t *testing.T) {
 // Edits must wait for an Undo that is not sealed as a whole.
 func TestEditAmidUndo(t *testing.T) {
 	r := group(t, 1)[0]
-	for range 4 {
-		r.edit(func(tx *crdt.Tx) { tx.Text("t").Insert(0, strings.Repeat("x", 100_000)) })
+	for i := range 4 {
+		r.edit(func(tx *crdt.Tx) { tx.Map("m").Set(fmt.Sprint(i), strings.Repeat("x", 100_000)) })
 	}
-	r.edit(func(tx *crdt.Tx) { tx.Remove("t") })
+	r.edit(func(tx *crdt.Tx) { tx.Remove("m") })
 	if err := r.Undo(); err != nil {
 		t.Fatal(err)
 	}
@@ -126,8 +139,8 @@ func TestEditAmidUndo(t *testing.T) {
 		}
 		r.keep(b)
 	}
-	if s, _ := r.Get("t"); commits != 1 || len(s.(string)) != 400_001 {
-		t.Errorf("an edit was let in after %d commits, when the text had %d letters", commits, len(s.(string)))
+	if m, _ := r.Get("m"); commits != 1 || len(m.(map[string]any)) != 4 {
+		t.Errorf("an edit was let in after %d commits, when the map had %d values", commits, len(m.(map[string]any)))
 	}
 }
 

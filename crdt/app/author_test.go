@@ -103,7 +103,7 @@ func TestUndoAndMigrationMakeNoAuthor(t *testing.T) {
 	same(t, errors.Is(err, app.ErrNotFound), true)
 	must(editor.Undo(ctx))
 	p.changedBy("rewritten", "Name")
-	p.createdBy("rewritten", "Cards", id)
+	p.createdBy("ann", "Cards", id)
 	p.changedBy("ann", "Cards", id)
 
 	must(p.bob.Migrate(ctx, "card", func(b *Board) error { b.Cards.Append(Card{Title: b.Name}); return nil }))

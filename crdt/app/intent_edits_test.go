@@ -19,7 +19,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-var memberSource = flag.String("histories.member", "", "the absolute path of the source of release 0.4.0, which one member then runs")
+var (
+	memberSource = flag.String("histories.member", "", "the absolute path of the source of release 0.6.0, which one member then runs")
+	onlyUndo     = flag.Bool("histories.undo", false, "play only those histories of TestIntentOfEdits that favour undo")
+)
 
 // TestIntentOfEdits has two or three members use a document as the guides advise, while they are in and out of touch.
 // They edit a note with pictures, post attachments back as JSON, or migrate at any time. The oracles know what each
@@ -31,7 +34,7 @@ func TestIntentOfEdits(t *testing.T) {
 
 	for seed := *historyFirst; seed < *historyFirst+*historyCount && sum.Failed < 1000; seed++ {
 		cryptotest.SetGlobalRandom(t, seed)
-		s := &story{t: t, tally: sum, Rand: rand.New(rand.NewPCG(seed, 3)), release: old}
+		s := &story{t: t, tally: sum, Rand: rand.New(rand.NewPCG(seed, 3)), release: old, values: make(map[string]bool)}
 		if err := s.play(); err != nil {
 			t.Errorf("seed %d: %v\n%s", seed, err, strings.Join(s.log, "\n"))
 			sum.Failed++
@@ -55,7 +58,8 @@ type story struct {
 	users   []*user
 	deeds   []*deed
 	blocks  map[commit.ID][]byte
-	serial  int // makes names and letters unique
+	values  map[string]bool // all that members have seen
+	serial  int             // makes names and letters unique
 	log     []string
 }
 
@@ -112,7 +116,12 @@ type plot interface {
 
 func (s *story) play() error {
 	var p plot
+	steps := 10
 	switch x := s.IntN(20); {
+	case *onlyUndo || (x >= 1 && x < 5):
+		s.found("notebook")
+		p = &notebookPlot{story: s, undone: make(map[int]bool), histories: make(map[*user]*undoHistory), favoursUndo: true}
+		steps = 18
 	case x == 0: // a private document costs several times as much
 		s.found("album")
 		p = &albumPlot{story: s}
@@ -126,7 +135,7 @@ func (s *story) play() error {
 
 	p.begin(s.users[0])
 	s.heal()
-	for range 3 + s.IntN(10) {
+	for range 3 + s.IntN(steps) {
 		if u := pick(s.Rand, s.users); s.IntN(4) > 0 {
 			p.edit(u)
 		} else {
@@ -214,6 +223,7 @@ func (s *story) do(u *user, j job) (o outcome) {
 	}
 	u.commits = append(u.commits, o.Commits...)
 	u.shows = o
+	s.values[string(o.Value)] = true
 	return o
 }
 
@@ -341,7 +351,7 @@ func (p *albumPlot) attach(u *user) {
 }
 
 func (p *albumPlot) edit(u *user) {
-	if p.IntN(3) == 0 || u.isOld { // release 0.4.0 cannot read an attachment's JSON
+	if p.IntN(3) == 0 {
 		p.attach(u)
 		return
 	}

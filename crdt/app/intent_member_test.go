@@ -19,7 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
-// A member is one device of TestIntentOfEdits. It is driven by messages alone, and this file compiles in release 0.4.0
+// A member is one device of TestIntentOfEdits. It is driven by messages alone, and this file compiles in release 0.6.0
 // too, so a process of that release can be a member.
 
 // A job is one step of a member.

@@ -8,19 +8,15 @@ import (
 	"strings"
 )
 
-const (
-	restoredTwice   waiver = "two members that are out of touch both undo edits of one passage, so it may come back twice"
-	typedBesideCopy waiver = "text that is typed into a passage while another member restores it lies behind it, in the formats of that place"
-	redoneElsewhere waiver = "a redo finds the restored passage around its text replaced by a correction, and puts the text before it, in the formats of that place"
-	sharedLineEnd   waiver = "two members make the last line a heading, and one undoes that meanwhile"
-	releaseEdits    waiver = "release 0.4.0 has saved, undone or formatted, with the faults that it has"
-)
+// sharedLineEnd concerns only the "\n" that a heading adds, which is a migration. No letter or picture has a waiver.
+const sharedLineEnd waiver = "two members make the last line a heading, and one undoes that meanwhile"
 
 // A notebookPlot types, formats and undoes in a note with pictures. No letter or picture comes twice.
 type notebookPlot struct {
 	*story
-	undone    map[int]bool // by the number of a deed
-	histories map[*user]*undoHistory
+	undone      map[int]bool // by the number of a deed
+	histories   map[*user]*undoHistory
+	favoursUndo bool
 }
 
 // An undoHistory has edits, and the deeds that have last undone or redone them.
@@ -88,10 +84,17 @@ func (p *notebookPlot) edit(u *user) {
 	glyphs := p.shown(u.shows)
 
 	var d *deed
+	undos, redos := 5, 7 // of 20
+	switch {
+	case p.release != nil: // it would refuse the commit, and all that follows
+		undos, redos = 0, 0
+	case p.favoursUndo:
+		undos, redos = 10, 13
+	}
 	switch x := p.IntN(20); {
-	case x < 5 && len(h.done) > 0:
+	case x < undos && len(h.done) > 0:
 		p.revert(u, "undoes", &h.done, &h.undone)
-	case x < 7 && len(h.undone) > 0:
+	case x < redos && len(h.undone) > 0:
 		p.revert(u, "redoes", &h.undone, &h.done)
 	case x == 19 && len(glyphs) > 0 && !slices.ContainsFunc(glyphs, func(g glyph) bool { return g.name == "\n" }):
 		d = p.act(u, job{Do: "head"})
@@ -189,7 +192,6 @@ func (p *notebookPlot) check(result outcome) error {
 	for _, g := range p.shown(result) {
 		found[g.name] = append(found[g.name], g)
 	}
-	byRelease := when(all.any(func(d *deed) bool { return d.by.isOld && d.verb != "inserts" && d.verb != "deletes" }), releaseEdits)
 
 	for _, insertion := range all.of("inserts") {
 		name := insertion.subject
@@ -197,34 +199,41 @@ func (p *notebookPlot) check(result outcome) error {
 		if len(standing.on(name).of("inserts")) > 0 && len(standing.on(name).of("deletes")) == 0 {
 			want = 1
 		}
-		limit := cmp.Or(p.undoLimit(name), byRelease)
-		v.expect(len(found[name]) == want, limit, "%s is there %d times instead of %d", name, len(found[name]), want)
+		v.expect(len(found[name]) == want, "", "%s is there %d times instead of %d", name, len(found[name]), want)
 		for _, g := range found[name] {
-			p.checkFormats(v, g, insertion, standing, limit)
+			p.checkFormats(v, g, insertion, standing)
 		}
 	}
 
-	v.expect(len(found["\ufffc"]) == 0, byRelease, "a picture has become a box")
-	p.checkHeading(v, found["\n"], standing, byRelease)
+	v.expect(len(found["\ufffc"]) == 0, "", "a picture has become a box")
+	p.checkHeading(v, found["\n"], standing)
+	p.checkOrder(v, result)
 	return errors.Join(v.errs...)
 }
 
-// undoLimit returns the limit of undo that the edits of a glyph have met, or "".
-func (p *notebookPlot) undoLimit(name string) waiver {
-	all := deeds(p.deeds)
-	reverts := all.of("undoes", "redoes").where(func(r *deed) bool {
-		return all.on(name).any(func(d *deed) bool { return d.number == r.value })
-	})
-	edits := all.on(name).where(func(d *deed) bool { return reverts.any(func(r *deed) bool { return d.number == r.value }) })
-	overlaps := func(r *deed) bool { return reverts.any(r.crosses) || edits.any(r.crosses) }
-	return when(reverts.any(overlaps), restoredTwice)
+// checkOrder checks that the result has any two glyphs in the order in which a member has ever seen them.
+func (p *notebookPlot) checkOrder(v *verdict, result outcome) {
+	places := make(map[string]int)
+	for i, g := range p.shown(result) {
+		places[g.name] = i
+	}
+	for _, value := range slices.Sorted(maps.Keys(p.values)) {
+		var order []int
+		for _, g := range p.shown(outcome{Value: []byte(value)}) {
+			if place, ok := places[g.name]; ok && g.name != "\n" {
+				order = append(order, place)
+			}
+		}
+		isKept := slices.IsSorted(order) && len(slices.Compact(slices.Clone(order))) == len(order)
+		v.expect(isKept, "", "a member has seen another order, or a glyph twice: %s", value)
+	}
 }
 
-func (p *notebookPlot) checkFormats(v *verdict, g glyph, insertion *deed, standing deeds, limit waiver) {
+func (p *notebookPlot) checkFormats(v *verdict, g glyph, insertion *deed, standing deeds) {
 	has := func(name string) func(*deed) bool { return func(d *deed) bool { return d.value == g.attributes[name] } }
 	widths := standing.on(g.name).of("width").latest()
 	widths = append(widths, redoneAcross(standing.on(g.name).of("width"), widths, standing)...)
-	v.expect(widths.any(has("width")) || (len(widths) == 0 && g.attributes["width"] == nil), limit, "%s has the width %v", g.name, g.attributes["width"])
+	v.expect(widths.any(has("width")) || (len(widths) == 0 && g.attributes["width"] == nil), "", "%s has the width %v", g.name, g.attributes["width"])
 
 	// A format also reaches text that is inserted into its range or at its end, by a member that has not seen it.
 	// So it does text that is restored there.
@@ -237,17 +246,7 @@ func (p *notebookPlot) checkFormats(v *verdict, g glyph, insertion *deed, standi
 	redone := redoneAcross(standing.of("bold", "inserts"), definite, standing)
 	possible := slices.Concat(definite, standing.on(g.name).of("leaves bold"), reaching, redone)
 	mayBePlain := len(reaching) > 0 && g.attributes["bold"] == nil
-	if insertion.number > 0 && g.attributes["bold"] != nil { // no waiver covers a lost format
-		restorations := p.restorations()
-		isByAnother := func(r *deed) bool { return r.by != insertion.by }
-		isCorrectedMeanwhile := func(r *deed) bool {
-			return insertion.saw(r) && deeds(p.deeds).any(func(d *deed) bool {
-				return d.crosses(r) && !insertion.saw(d) && reinsertions.any(func(redo *deed) bool { return redo.saw(d) })
-			})
-		}
-		limit = cmp.Or(limit, when(restorations.any(isByAnother), typedBesideCopy), when(restorations.any(isCorrectedMeanwhile), redoneElsewhere))
-	}
-	v.expect(possible.any(has("bold")) || mayBePlain, limit, "%s has bold=%v", g.name, g.attributes["bold"])
+	v.expect(possible.any(has("bold")) || mayBePlain, "", "%s has bold=%v", g.name, g.attributes["bold"])
 }
 
 // redoneAcross returns the formats that a member has redone without knowing of a later one. That is a concurrent edit.
@@ -257,16 +256,7 @@ func redoneAcross(formats, later, standing deeds) deeds {
 	})
 }
 
-// restorations returns the undos and redos that have brought deleted text back.
-func (p *notebookPlot) restorations() deeds {
-	all := deeds(p.deeds)
-	return all.of("undoes", "redoes").where(func(r *deed) bool {
-		restored := map[string]string{"undoes": "deletes", "redoes": "inserts"}[r.verb]
-		return all.of(restored).any(func(d *deed) bool { return d.number == r.value })
-	})
-}
-
-func (p *notebookPlot) checkHeading(v *verdict, ends []glyph, standing deeds, limit waiver) {
+func (p *notebookPlot) checkHeading(v *verdict, ends []glyph, standing deeds) {
 	headings := 0
 	for _, g := range ends {
 		if g.attributes["header"] != nil {
@@ -274,9 +264,8 @@ func (p *notebookPlot) checkHeading(v *verdict, ends []glyph, standing deeds, li
 		}
 	}
 	want := min(1, len(standing.of("head")))
-	reverts := deeds(p.deeds).of("undoes", "redoes").where(func(r *deed) bool {
-		return deeds(p.deeds).of("head").any(func(d *deed) bool { return d.number == r.value })
-	})
-	limit = cmp.Or(limit, when(len(deeds(p.deeds).of("head")) > 1 && len(reverts) > 0, sharedLineEnd))
+	all := deeds(p.deeds)
+	revertsHeading := func(r *deed) bool { return all.of("head").any(func(d *deed) bool { return d.number == r.value }) }
+	limit := when(len(all.of("head")) > 1 && all.of("undoes").any(revertsHeading), sharedLineEnd)
 	v.expect(headings == want && len(ends) <= 1, limit, "%d headings on %d ends of lines", headings, len(ends))
 }

@@ -9,9 +9,8 @@ import (
 )
 
 const (
-	bothRevised  waiver = "each run has read edits that another has not, so no result is the newest"
-	holdsAnEdit  waiver = "an outdated item stays beside its successor, since it holds an edit that cannot move"
-	releaseMoves waiver = "release 0.4.0 withdraws its insertion, and text that was typed into it moves to the edge"
+	bothRevised waiver = "each run has read edits that another has not, so no result is the newest"
+	holdsAnEdit waiver = "an outdated item stays beside its successor, since it holds an edit that cannot move"
 )
 
 // A plannerPlot edits a document's old fields, migrates each device at some time, and edits the result. A line is
@@ -222,11 +221,11 @@ func (p *plannerPlot) checkRow(v *verdict, page plannerPage, row string, read de
 	v.expect(isDone == (len(edits.of("ticks")) > 0), "", "%s has done=%t", row, isDone)
 }
 
-// stays returns the reason why an outdated item with these edits may stay. Only a device that has migrated with this
-// release moves its hours, and its notes only if it alone has written any.
+// stays returns the reason why an outdated item with these edits may stay. Only a device that has migrated
+// moves its hours, and its notes only if it alone has written any.
 func (p *plannerPlot) stays(edits deeds) waiver {
 	hasMigrated := func(u *user) bool {
-		return !u.isOld && deeds(p.deeds).of("migrate").any(func(run *deed) bool { return run.by == u })
+		return deeds(p.deeds).of("migrate").any(func(run *deed) bool { return run.by == u })
 	}
 	notes := edits.of("notes")
 	isStuck := func(d *deed) bool { return !hasMigrated(d.by) }
@@ -256,12 +255,11 @@ func (p *plannerPlot) checkTitle(v *verdict, page plannerPage, addresses deeds, 
 	v.expect(addresses.any(isTitle), limit, "the text is %q", text)
 	v.expect(strings.Contains(plain, "Pla"), "", "the title is gone")
 
-	hasOldRun := all.of("migrate").any(func(d *deed) bool { return d.by.isOld })
 	for _, d := range all.of("types") {
 		letter := d.value.(string)
 		at := strings.Index(text, letter)
 		v.expect(strings.Count(text, letter) == 1, "", "%s is not there once", letter)
-		v.expect(strings.Index(text, "l") < at && at < strings.Index(text, "a"), cmp.Or(limit, when(hasOldRun, releaseMoves)), "%s has left its place", letter)
+		v.expect(strings.Index(text, "l") < at && at < strings.Index(text, "a"), limit, "%s has left its place", letter)
 	}
 	for _, d := range all.of("formats") {
 		v.expect(first[d.value.(string)] == true, limit, "the title is not %s", d.value)

@@ -19,10 +19,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// With -histories.release, one device of each history runs release 0.3.0. The files of this test are compiled into that
+// With -histories.release, one device of each history runs release 0.6.0. The files of this test are compiled into that
 // release's package app, and the resulting process verifies, merges, reads and edits the device's commits.
 var (
-	releaseSource = flag.String("histories.release", "", "the absolute path of the source of release 0.3.0, which one device then runs")
+	releaseSource = flag.String("histories.release", "", "the absolute path of the source of release 0.6.0, which one device then runs")
 	releaseServes = flag.Bool("histories.serve", false, "be the device of -histories.release")
 )
 
@@ -76,9 +76,6 @@ func startReleaseAs(t *testing.T, source, test string, more ...string) *release 
 		text, err := os.ReadFile(name)
 		check(err)
 		replace[filepath.Join(pkg, name)] = filepath.Join(dir, name)
-		if _, err := os.Stat(filepath.Join(pkg, "richtext.go")); err != nil {
-			text = bytes.ReplaceAll(text, []byte("d.MarkedDeltas"), []byte("d.Deltas"))
-		}
 		check(os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
@@ -115,14 +112,8 @@ func (h *history) askRelease(d *versioned, edits bool) (result releaseResult) {
 	if !bytes.Equal(result.Dump, d.Dump()) {
 		d.t.Fatalf("seed %d: the release computes another state", h.seed)
 	}
-	switch shows := h.shownOn(d); {
-	case result.Shows == shows:
-	case len(h.layouts) == 1:
+	if shows := h.shownOn(d); result.Shows != shows {
 		d.t.Errorf("seed %d, %s: the release shows %.300s instead of %.300s\n%s", h.seed, h.name, result.Shows, shows, strings.Join(h.story, "\n"))
-	case edits:
-		h.misled = true
-	default:
-		h.waives(releaseMisreads)
 	}
 	return result
 }
@@ -132,72 +123,7 @@ func (h *history) editInRelease(d *versioned, f func(reflect.Value)) {
 	result := h.askRelease(d, true)
 	_, _, v := d.read(docOf(d.holder))
 	f(v)
-	before, err := d.Version()
-	d.check(err)
 	d.receive(d.store(result.Blocks), result.Heads)
-	deltas, err := d.Diff(before...)
-	d.check(err)
-	if slices.ContainsFunc(deltas, func(x crdt.Delta) bool { return x.Change == crdt.Changed && x.Path[len(x.Path)-1] == "Name" }) {
-		h.misled = true // no edit renames a row, so it has taken one for another
-	}
-	if hidesOtherKinds(deltas) {
-		h.rewrites |= 1 << h.clock
-	}
-}
-
-// hidesOtherKinds reports whether an edit has replaced a value by one of another kind, or has made an empty counter or
-// text, which hides a plain value.
-func hidesOtherKinds(deltas []crdt.Delta) bool {
-	removed, written := make(map[string]bool), make(map[string]bool)
-	for _, x := range deltas {
-		path := strings.NewReplacer("$tree", "$list", "/$map", "", "/value", "").Replace(strings.Join(x.Path, "/"))
-		if x.Change == crdt.Removed {
-			removed[path] = true
-		} else if x.Change == crdt.Made || x.Kind == commit.Register {
-			written[path] = true
-		}
-		empty := (x.Kind == commit.Counter && x.New == int64(0)) || (x.Kind == commit.Text && len(x.Splices) == 0)
-		if (removed[path] && written[path]) || (empty && x.Change == crdt.Made) {
-			return true
-		}
-	}
-	return false
-}
-
-// layoutOf names the holders that release 0.3.0 stores alike.
-func layoutOf(holder reflect.Type) string {
-	name, _, _ := strings.Cut(strings.TrimPrefix(holder.String(), "*"), "[")
-	if name == "map" && merges(reflect.Zero(holder.Elem())) {
-		return "app.Map"
-	}
-	if slices.Contains([]string{"app.Tree", "app.Map", "app.keyed", "map"}, name) {
-		return name
-	}
-	return ""
-}
-
-// releaseWaiver returns the fault of release 0.3.0 that the history has met, or "".
-func (h *history) releaseWaiver() waiver {
-	all := intents(h.intents)
-	switch {
-	case h.misled:
-		return releaseMisreads
-	case all.any(func(in *intent) bool { return h.rewrites>>in.number&1 == 1 && all.any(in.crosses) }):
-		return releaseRewrites
-	case all.any(h.rewritesHiddenEdit):
-		return releaseOvertakes
-	}
-	return ""
-}
-
-// rewritesHiddenEdit reports whether the release has rewritten a value in which a conversion had hidden a plain edit.
-func (h *history) rewritesHiddenEdit(in *intent) bool {
-	if h.rewrites>>in.number&1 == 0 {
-		return false
-	}
-	seen := intents(h.intents).where(func(o *intent) bool { return o.key == in.key && o.member == in.member && in.saw(o) })
-	plain := seen.where(func(o *intent) bool { return !o.merges })
-	return seen.any(func(o *intent) bool { return o.merges && plain.any(o.crosses) })
 }
 
 // shownOn describes the elements that a device shows.

@@ -33,10 +33,6 @@ type waiver string
 const (
 	twoKinds  waiver = "a field gets its first value concurrently in two kinds"
 	wasPacked waiver = "a packed slice has a concurrent edit"
-
-	releaseMisreads  waiver = "release 0.3.0 misreads a collection that another type has edited, or confuses rows"
-	releaseRewrites  waiver = "release 0.3.0 rewrites or hides a value of another kind beside a concurrent edit"
-	releaseOvertakes waiver = "release 0.3.0 rewrites a converted value whose correction may still be on its way"
 )
 
 type intent struct {
@@ -90,10 +86,6 @@ func (h *history) check() error {
 		if !slices.Contains(readers, d.holder) {
 			readers = append(readers, d.holder)
 		}
-	}
-	if w := h.releaseWaiver(); w != "" {
-		h.Waived[w] += len(h.intents) * len(readers)
-		return nil
 	}
 	for _, holder := range readers {
 		c, root, v := h.devices[0].read(docOf(holder))

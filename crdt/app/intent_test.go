@@ -44,7 +44,7 @@ func playHistories(t *testing.T, first, count uint64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the heap is tiny, and would be collected all the time
 	for seed := first; seed < first+count; seed++ {
 		cryptotest.SetGlobalRandom(t, seed)
-		h := &history{tally: sum, source: rand.NewPCG(seed, 1), seed: seed, release: old, layouts: make(map[string]bool)}
+		h := &history{tally: sum, source: rand.NewPCG(seed, 1), seed: seed, release: old}
 		h.rng = rand.New(h.source)
 		h.family = pick(h.rng, all)
 		if len(h.types) == 1 && h.rng.IntN(8) > 0 { // the long arrays have one version, and would take half of the time
@@ -80,10 +80,6 @@ type history struct {
 	serial  int     // makes names and letters unique
 	packed  bool
 	story   []string
-
-	layouts  map[string]bool // see layoutOf
-	misled   bool            // the release has edited a value that it has misread
-	rewrites uint64          // its edits that have replaced a value by one of another kind
 }
 
 // versioned is a device with its version of the app.
@@ -104,7 +100,7 @@ func (h *history) note(d *versioned, format string, args ...any) {
 	h.story = append(h.story, fmt.Sprint(d.number, " ", fmt.Sprintf(format, args...)))
 }
 
-// runsRelease reports whether a device runs release 0.3.0. That one creates the value, and never upgrades.
+// runsRelease reports whether a device runs release 0.6.0. That one creates the value, and never upgrades.
 func (h *history) runsRelease(d *versioned) bool { return h.release != nil && d.number == 0 }
 
 func (h *history) upgrade(d *versioned) {
@@ -112,10 +108,6 @@ func (h *history) upgrade(d *versioned) {
 		return
 	}
 	d.holder = pick(h.rng, h.types)
-	for h.runsRelease(d) && strings.Contains(d.holder.String(), "rowRenamed") { // it lacks the tag
-		d.holder = pick(h.rng, h.types)
-	}
-	h.layouts[layoutOf(d.holder)] = true
 	h.note(d, "runs %s", strings.ReplaceAll(d.holder.String(), reflect.TypeFor[Text]().PkgPath(), ""))
 }
 

@@ -96,21 +96,23 @@ func TestRichTextUndoOfAHeadingIgnoresOtherTexts(t *testing.T) {
 }
 
 func TestRichTextTypedBehindARestoredPassageKeepsItsFormat(t *testing.T) {
-	for typed, want := range map[string]string{
-		`[{"retain":3},{"insert":"x"}]`:                            "a[bold|b]xd",
-		`[{"retain":2},{"insert":"x","attributes":{"bold":true}}]`: "a[bold|bx]d",
-	} {
+	for _, typed := range []string{`[{"retain":3},{"insert":"x"}]`, `[{"retain":2},{"insert":"x","attributes":{"bold":true}}]`} {
 		for first := range 2 {
-			team := newBareTeam(t, 2)
-			ann, bob := team[first], team[1-first]
-			ann.write(applying(`[{"insert":"a"},{"insert":"b","attributes":{"bold":true}},{"insert":"c"}]`))
-			bob.pull(ann)
+			play := func(undoes bool) *bareDoc {
+				team := newBareTeam(t, 2)
+				ann, bob := team[first], team[1-first]
+				ann.write(applying(`[{"insert":"a"},{"insert":"b","attributes":{"bold":true}},{"insert":"c"}]`))
+				bob.pull(ann)
 
-			ann.write(applying(`[{"retain":2},{"delete":1},{"insert":"d"}]`))
-			bob.revertRich(bob.write(applying(`[{"retain":1},{"delete":2}]`)))
-			bob.write(applying(typed))
-			ann.meet(bob)
-			ann.showsMarkup(want)
+				ann.write(applying(`[{"retain":2},{"delete":1},{"insert":"d"}]`))
+				if undoes {
+					bob.revertRich(bob.write(applying(`[{"retain":1},{"delete":2}]`)))
+				}
+				bob.write(applying(typed))
+				ann.meet(bob)
+				return ann
+			}
+			play(true).showsMarkup(Markup(play(false).body()))
 		}
 	}
 }

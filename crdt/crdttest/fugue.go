@@ -21,7 +21,10 @@ type leaf struct {
 }
 
 // fugue is one text or list.
-type fugue struct{ roots []*leaf }
+type fugue struct {
+	roots   []*leaf
+	reverts []*node // parents first
+}
 
 // walk lists all elements in order.
 func walk(list []*leaf, siblings []*leaf) []*leaf {
@@ -33,11 +36,34 @@ func walk(list []*leaf, siblings []*leaf) []*leaf {
 	return list
 }
 
-// shown are the elements of a version that are neither deleted nor void in it.
+// shown are the elements of a version whose insertion is in effect there, and no deletion.
 func (f *fugue) shown(version, void map[*node]bool) []*leaf {
+	reverted := make(map[*node]bool)
+	inEffect := func(n *node) bool { return version[n] && !void[n] && !reverted[n] }
+	for _, n := range slices.Backward(f.reverts) {
+		for _, target := range n.targets() {
+			reverted[target] = reverted[target] || inEffect(n)
+		}
+	}
 	return slices.DeleteFunc(walk(nil, f.roots), func(l *leaf) bool {
-		return !version[l.node] || void[l.node] || slices.ContainsFunc(l.deleted, func(n *node) bool { return version[n] && !void[n] })
+		return !inEffect(l.node) || slices.ContainsFunc(l.deleted, inEffect)
 	})
+}
+
+// targets are the commits whose effect a revert of n takes away.
+func (n *node) targets() (list []*node) {
+	for _, o := range n.ops {
+		if o.Code != commit.OpUndo {
+			continue
+		}
+		for t := range n.before {
+			isOlder := func(p *node) bool { return p.Gen < t.Gen }
+			if t.id == commit.ID(o.Data) && t.Author == n.Author && slices.ContainsFunc(n.parents, isOlder) {
+				list = append(list, t)
+			}
+		}
+	}
+	return list
 }
 
 // sequences are the elements of all texts and lists, by path, when some commits are void.
@@ -57,7 +83,7 @@ func (m *model) sequences(void map[*node]bool) map[string][]string {
 				}
 				continue
 			}
-			if o.Code != commit.OpInsert && o.Code != commit.OpDelete {
+			if o.Code != commit.OpInsert && o.Code != commit.OpDelete && o.Code != commit.OpRevert {
 				continue
 			}
 			path := fmt.Sprint(o.path)
@@ -84,6 +110,10 @@ func (f *fugue) clear(n *node, version, void map[*node]bool) {
 
 // do applies an operation, element by element.
 func (f *fugue) do(o op, version, void map[*node]bool) {
+	if o.Code == commit.OpRevert {
+		f.reverts = append(f.reverts, o.node)
+		return
+	}
 	if o.Code == commit.OpDelete {
 		if shown := f.shown(version, void); o.Pos < len(shown) {
 			for _, l := range shown[o.Pos:][:min(o.Count, len(shown)-o.Pos)] {

@@ -172,7 +172,7 @@ func (m *team) forgeWraps(d *device, r *record) {
 // forgeEdit makes an edit with unlikely operations, or with garbage for a ciphertext.
 func (m *team) forgeEdit(d *device, at version, epoch commit.Digest) *record {
 	c := m.header(d, at, commit.Envelope{Epoch: epoch})
-	m.secrets[epoch].Seal(m.id, c, (&liar{rng: m.rng}).ops())
+	m.secrets[epoch].Seal(m.id, c, (&liar{rng: m.rng}).ops(nil))
 	if !m.keys(d.author(), m.all)[epoch] || m.rng.IntN(5) == 0 {
 		c.Envelope.Sealed = c.Envelope.Sealed[:m.rng.IntN(len(c.Envelope.Sealed))]
 		rand.Read(c.Envelope.Sealed)

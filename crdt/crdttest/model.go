@@ -87,6 +87,9 @@ func (m *model) add(b block.Block) error {
 	if err != nil {
 		return err
 	}
+	if err := ops.CheckFormat(c); err != nil {
+		return err
+	}
 	for o := range ops.All() {
 		n.ops = append(n.ops, op{Op: o, node: n, index: len(n.ops), path: pathOf(ops.Objects, o.Object)})
 	}

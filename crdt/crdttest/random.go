@@ -98,7 +98,7 @@ func (l *liar) lie(n *network, r *replica) {
 	if err != nil {
 		return
 	}
-	c := &commit.Commit{Author: commit.AuthorOf(l.key), Ops: l.ops(), Wall: l.rng.Uint64()}
+	c := &commit.Commit{Author: commit.AuthorOf(l.key), Ops: l.ops(nil), Wall: l.rng.Uint64()}
 	var blocks []block.Block
 	if l.rng.IntN(4) == 0 {
 		blocks = l.forge(r, c, heads)
@@ -106,6 +106,9 @@ func (l *liar) lie(n *network, r *replica) {
 		for range 1 + l.rng.IntN(2) {
 			l.follow(c, r.applied[len(r.applied)-1-l.rng.IntN(min(8, len(r.applied)))], heads)
 		}
+	}
+	if l.rng.IntN(3) == 0 {
+		l.revert(r, c, heads)
 	}
 	if l.rng.IntN(6) == 0 {
 		c.Gen += l.rng.Uint64N(1 << 39)
@@ -124,6 +127,22 @@ func (l *liar) lie(n *network, r *replica) {
 			n.messages = append(n.messages, message{to, -1, n.now + l.rng.IntN(10), append(blocks, b), []crdt.Head{head}, nil})
 		}
 	}
+}
+
+// revert makes c revert some commits, mostly its author's. They need not be its ancestors, or within its reach.
+func (l *liar) revert(r *replica, c *commit.Commit, heads []crdt.Head) {
+	var targets []commit.ID
+	for _, b := range slices.Backward(r.applied) {
+		old, id, err := commit.Decode(b)
+		isOwn := err == nil && old.Author == c.Author
+		if isOwn && l.rng.IntN(4) == 0 {
+			l.follow(c, b, heads)
+		} else if isOwn || l.rng.IntN(8) == 0 {
+			targets = append(targets, id)
+		}
+	}
+	c.Ops = l.ops(targets)
+	c.Extended = l.rng.IntN(8) > 0
 }
 
 // follow makes a commit the parent of c, with its signature if that is among the heads.
@@ -145,7 +164,7 @@ func (l *liar) follow(c *commit.Commit, b block.Block, heads []crdt.Head) {
 
 // forge makes c follow a commit in the name of an honest writer.
 func (l *liar) forge(r *replica, c *commit.Commit, heads []crdt.Head) []block.Block {
-	f := &commit.Commit{Author: authorOf(0), Ops: l.ops()}
+	f := &commit.Commit{Author: authorOf(0), Ops: l.ops(nil)}
 	for _, h := range heads {
 		l.follow(f, r.blocks[h.ID], heads)
 	}
@@ -159,9 +178,12 @@ func (l *liar) forge(r *replica, c *commit.Commit, heads []crdt.Head) []block.Bl
 	return []block.Block{b}
 }
 
-// ops are operations at positions that may not be there.
-func (l *liar) ops() []byte {
+// ops are operations at positions that may not be there, and reverts of any targets.
+func (l *liar) ops(targets []commit.ID) []byte {
 	var w commit.Writer
+	for _, id := range targets {
+		w.Add(commit.Op{Code: commit.OpUndo, Object: -1, Data: id[:]})
+	}
 	m := w.Object(commit.Object{Parent: -1, Kind: commit.Map, Key: "a"})
 	for range 1 + l.rng.IntN(4) {
 		parent := m*l.rng.IntN(2) - l.rng.IntN(2)
@@ -171,6 +193,10 @@ func (l *liar) ops() []byte {
 		pos := l.rng.IntN(1 << l.rng.IntN(min(40, bits.UintSize-1)))
 		if l.rng.IntN(2) == 0 {
 			pos = l.rng.IntN(5)
+		}
+		if len(targets) > 0 && l.rng.IntN(2) == 0 {
+			w.Add(commit.Op{Code: commit.OpRevert, Object: text})
+			w.Add(commit.Op{Code: commit.OpRevert, Object: list})
 		}
 		switch l.rng.IntN(6) {
 		case 0:

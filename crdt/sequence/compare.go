@@ -9,7 +9,7 @@ func (s *Sequence) Compare(g *causal.Graph, judge, other Judge, first int, visit
 	w := s.walkBack(g, judge, other, g.Heads(), first)
 	for i := w.tree.first(); i != none; i = w.tree.next(i) {
 		it := &w.items[i]
-		visit(int(it.n), !it.gone, it.state == present)
+		visit(int(it.n), it.isShown(), it.state == present)
 	}
 }
 
@@ -50,8 +50,8 @@ func (s *Sequence) Runs(g *causal.Graph, judge Judge, version []int, first int) 
 	}
 	w := s.walkBack(g, judge, judge, version, first)
 	for i := w.tree.first(); i != none; i = w.tree.next(i) {
-		if it := &w.items[i]; !it.gone || it.state == present {
-			runs = append(runs, Run{int(it.n), !it.gone, it.state == present})
+		if it := &w.items[i]; it.isShown() || it.state == present {
+			runs = append(runs, Run{int(it.n), it.isShown(), it.state == present})
 		}
 	}
 	return runs
@@ -89,7 +89,7 @@ func (w *walker) contrasts(from Judge) (list []Contrast, ok bool) {
 	w.move(version)
 	for i := w.tree.first(); i != none; i = w.tree.next(i) {
 		it := &w.items[i]
-		c := Contrast{N: int(it.n), Is: !it.gone, From: inFrom[i], To: it.state == present}
+		c := Contrast{N: int(it.n), Is: it.isShown(), From: inFrom[i], To: it.state == present}
 		if !c.Is && !c.From && !c.To {
 			continue
 		}
@@ -118,9 +118,7 @@ const backFactor = 3
 
 // walkBack returns a walker that has replayed all commits, and shows the version under the other Judge.
 func (s *Sequence) walkBack(g *causal.Graph, judge, other Judge, version []int, first int) *walker {
-	base, _ := g.Base(first)
-	base, length := s.known(g, base)
-	w := newWalker(g, &s.log, judge, base, length)
+	w := s.walkerBefore(g, judge, first, g.Len())
 	w.follow(g.Len(), nil)
 	w.judge = other
 	w.move(version)
@@ -132,7 +130,7 @@ func (s *Sequence) walkBack(g *causal.Graph, judge, other Judge, version []int, 
 func (w *walker) parts() (parts []Part, ok bool) {
 	for i := w.tree.first(); i != none; i = w.tree.next(i) {
 		it := &w.items[i]
-		p := Part{N: int(it.n), Is: !it.gone, Was: it.state == present}
+		p := Part{N: int(it.n), Is: it.isShown(), Was: it.state == present}
 		if !p.Is && !p.Was {
 			continue
 		}

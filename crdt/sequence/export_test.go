@@ -71,7 +71,7 @@ func (it *item) sizes() (seen, shown int32) {
 	if it.state == present {
 		seen = it.n
 	}
-	if !it.gone {
+	if it.isShown() {
 		shown = it.n
 	}
 	return seen, shown

@@ -3,7 +3,10 @@ package sequence
 // insert applies an insertion. It finds the elements between which the author put it, and then its place among the
 // concurrent insertions there. A void insertion is recorded but not shown.
 func (w *walker) insert(p piece, void bool, sink Sink) {
-	x := item{first: int32(p.element - w.origin), n: int32(p.n), left: front, right: back, state: present, gone: void}
+	x := item{first: int32(p.element - w.origin), n: int32(p.n), left: front, right: back, state: present}
+	if void {
+		x.gone = 1
+	}
 
 	// The left origin is the element before the position in the author's version. An item is split if that lies inside
 	// it.
@@ -59,7 +62,7 @@ func (w *walker) extends(i int32, x *item) bool {
 		return false
 	}
 	it := &w.items[i]
-	return it.end() == x.first && x.left == x.first-1 && it.right == x.right && it.state == present && !it.gone && !x.gone
+	return it.end() == x.first && x.left == x.first-1 && it.right == x.right && it.state == present && it.isShown() && x.isShown()
 }
 
 // grow makes x part of item i.
@@ -132,7 +135,7 @@ func (w *walker) gap(pos int, left bool) int {
 	}
 	i, offset := w.tree.find(pos)
 	at := w.tree.shownBefore(i)
-	if w.items[i].gone {
+	if !w.items[i].isShown() {
 		return at
 	}
 	if left {

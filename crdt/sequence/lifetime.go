@@ -1,13 +1,23 @@
 package sequence
 
-import "github.com/p2pnode/p2pnode/crdt/causal"
+import (
+	"slices"
+
+	"github.com/p2pnode/p2pnode/crdt/causal"
+)
 
 // Lifetime is a run of adjacent elements that the same commits have inserted and deleted.
 type Lifetime struct {
 	First, N int   // their numbers
 	Inserted int   // -1 if the elements are older than the log
-	Deleted  []int // void commits too
+	Deleted  []int // void commits too, but no reverted ones; and the commit that has reverted the insertion
+	// Absences is nil unless a commit has ever reverted the insertion or a deletion. It lists all periods in which the
+	// elements were hidden, as if no commit were void.
+	Absences []Absence
 }
+
+// Absence is the period from one commit until another, which is -1 if it lasts.
+type Absence struct{ From, Until int }
 
 // Lifetimes lists all elements that the sequence has ever had, in order. It replays the whole log.
 func (s *Sequence) Lifetimes(g *causal.Graph, judge Judge) (list []Lifetime) {
@@ -16,13 +26,51 @@ func (s *Sequence) Lifetimes(g *causal.Graph, judge Judge) (list []Lifetime) {
 	w.visitDeleted(func(int32, int) {}) // after this, no visit splits an item
 	deleted := make([][]int, len(w.items))
 	w.visitDeleted(func(item int32, c int) { deleted[item] = append(deleted[item], c) })
+	flips, validFlips := s.log.flips(nil), s.log.flips(w.void)
 	for i := w.tree.first(); i != none; i = w.tree.next(i) {
 		element, _ := w.number(&w.items[i])
 		for end := element + int(w.items[i].n); element < end; {
 			c, _, next := s.Made(element)
-			list = append(list, Lifetime{element, min(next, end) - element, c, deleted[i]})
+			l := Lifetime{First: element, N: min(next, end) - element, Inserted: c, Deleted: deleted[i]}
+			if l.hasFlipped(flips) {
+				l.Absences = l.absences(flips)
+			}
+			if l.hasFlipped(validFlips) {
+				l.Deleted = l.hiders(validFlips)
+			}
+			list = append(list, l)
 			element = next
 		}
+	}
+	return list
+}
+
+func (l *Lifetime) hasFlipped(flips map[int][]int) bool {
+	return flips[l.Inserted] != nil || slices.ContainsFunc(l.Deleted, func(c int) bool { return flips[c] != nil })
+}
+
+// absences returns the Absences, given all deletions.
+func (l *Lifetime) absences(flips map[int][]int) (list []Absence) {
+	add := func(bounds ...int) {
+		for pair := range slices.Chunk(bounds, 2) {
+			list = append(list, Absence{pair[0], -1})
+			if len(pair) == 2 {
+				list[len(list)-1].Until = pair[1]
+			}
+		}
+	}
+	add(flips[l.Inserted]...)
+	for _, c := range l.Deleted {
+		add(append([]int{c}, flips[c]...)...)
+	}
+	return list
+}
+
+// hiders returns Deleted after the reverts, given all deletions.
+func (l *Lifetime) hiders(flips map[int][]int) []int {
+	list := slices.DeleteFunc(slices.Clone(l.Deleted), func(c int) bool { return len(flips[c])%2 == 1 })
+	if own := flips[l.Inserted]; len(own)%2 == 1 {
+		list = append(list, own[len(own)-1])
 	}
 	return list
 }

@@ -14,6 +14,7 @@ const (
 	Insert    Kind = iota
 	Delete         // forwards: the position stays, as the following elements move up
 	backspace      // backwards: the position falls by one each time
+	revert         // one operation, without a position: see reversal
 )
 
 // unknown is the length before a run that was merged by a walker.
@@ -40,16 +41,14 @@ type commitGroup struct {
 type log struct {
 	runs     []run
 	commits  []commitGroup
+	reverts  []reversal
 	n        int64 // operations
 	elements int   // insertions among them
 }
 
 // add appends n operations of one kind by commit c.
 func (l *log) add(g *causal.Graph, c int, kind Kind, pos int, n int64) {
-	last := -1
-	if k := len(l.commits); k > 0 {
-		last = int(l.commits[k-1].commit + l.commits[k-1].count - 1)
-	}
+	last := l.lastCommit()
 	// A run never leaves a chain of commits, so that a replay of the chain meets it in order.
 	if !continuesChain(g, last, c) || !l.extend(kind, pos, n) {
 		l.runs = append(l.runs, run{at: l.n, pos: int32(pos), length: unknown, element: int32(l.elements), kind: kind})
@@ -59,6 +58,14 @@ func (l *log) add(g *causal.Graph, c int, kind Kind, pos int, n int64) {
 	if kind == Insert {
 		l.elements += int(n)
 	}
+}
+
+// lastCommit returns the newest commit with an operation, or -1.
+func (l *log) lastCommit() int {
+	if k := len(l.commits); k > 0 {
+		return int(l.commits[k-1].commit + l.commits[k-1].count - 1)
+	}
+	return -1
 }
 
 // extend adds the operations to the last run if they continue it.

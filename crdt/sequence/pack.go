@@ -17,7 +17,8 @@ import (
 //	commits  how many groups; of each: commits without operations before it, how many
 //	         commits, operations of each
 //	runs     how many; of each: operations × 4 + kind, position, as zigzag distance from where
-//	         the run before has ended
+//	         the run before has ended. A revert is one operation, at distance 0
+//	reverts  of each: how many targets, those; the growth of the sequence if the commit is critical, zigzag
 //	lengths  how many critical chains have operations; of each: length before the first
 const kinds = 4
 
@@ -39,7 +40,7 @@ func (s *Sequence) Append(b []byte, g *causal.Graph, number []int32) []byte {
 	slices.SortFunc(list, func(x, y commitOps) int { return cmp.Compare(x.commit, y.commit) })
 	var sorted log
 	for _, d := range list {
-		s.log.copy(&sorted, g, d)
+		s.log.copy(&sorted, g, d, number)
 	}
 	b = appendCommits(b, list)
 	b = pack.AppendUint(b, len(sorted.runs))
@@ -47,15 +48,33 @@ func (s *Sequence) Append(b []byte, g *causal.Graph, number []int32) []byte {
 	for i, r := range sorted.runs {
 		n := sorted.end(i) - r.at
 		b = binary.AppendUvarint(b, uint64(n)*kinds+uint64(r.kind))
+		if r.kind == revert {
+			b = append(b, 0)
+			continue
+		}
 		b = binary.AppendVarint(b, int64(r.pos)-cursor)
 		cursor = r.after(n)
 	}
-	return s.appendLengths(b, g)
+	return s.appendLengths(appendReverts(b, g, sorted.reverts), g)
+}
+
+func appendReverts(b []byte, g *causal.Graph, reverts []reversal) []byte {
+	for _, r := range reverts {
+		b = pack.AppendUint(b, len(r.targets))
+		for _, target := range r.targets {
+			b = pack.AppendUint(b, target)
+		}
+		if !isCritical(g, r.commit) {
+			r.growth = 0
+		}
+		b = binary.AppendVarint(b, int64(r.growth))
+	}
+	return b
 }
 
 // copy adds the operations of a commit to another log. It adds deletions as if one by one, so that the encoding does
 // not depend on how they arrived.
-func (l *log) copy(to *log, g *causal.Graph, d commitOps) {
+func (l *log) copy(to *log, g *causal.Graph, d commitOps, number []int32) {
 	first, end := d.at, d.at+d.n
 	for i := l.runOf(first); first < end; i++ {
 		p := l.cut(i, first, end)
@@ -72,6 +91,13 @@ func (l *log) copy(to *log, g *causal.Graph, d commitOps) {
 			for k := range int(p.n) {
 				to.add(g, d.commit, Delete, p.pos-k, 1)
 			}
+		case revert:
+			r := reversal{commit: d.commit, growth: l.reverts[p.pos].growth}
+			for _, target := range l.reverts[p.pos].targets {
+				r.targets = append(r.targets, int(number[target]))
+			}
+			slices.Sort(r.targets)
+			to.addRevert(r)
 		}
 	}
 }
@@ -153,6 +179,7 @@ func (s *Sequence) Read(r *pack.Reader, g *causal.Graph) {
 	if r.Err() != nil {
 		return
 	}
+	s.readReverts(r)
 	s.readLengths(r, g)
 	s.merged = s.log.n
 }
@@ -174,8 +201,14 @@ func (s *Sequence) readRuns(r *pack.Reader) {
 		kind, size, pos := Kind(head%kinds), int64(head/kinds), cursor+pack.Unzigzag(numbers[at+1])
 		end := pos + size*kind.direction()
 		if pos < 0 || pos > elementsMax || size == 0 || size > operationsMax-ops || kind > backspace || end < -1 || end > elementsMax {
-			r.Fail("run of %d at %d", size, pos)
-			return
+			if kind != revert || size != 1 || pos != cursor {
+				r.Fail("run of %d at %d", size, pos)
+				return
+			}
+			runs[i] = run{at: ops, pos: int32(len(l.reverts)), length: unknown, element: int32(elements), kind: revert}
+			l.reverts = append(l.reverts, reversal{at: ops})
+			ops++
+			continue
 		}
 		runs[i] = run{at: ops, pos: int32(pos), length: unknown, element: int32(elements), kind: kind}
 		cursor, ops = end, ops+size
@@ -186,6 +219,25 @@ func (s *Sequence) readRuns(r *pack.Reader) {
 		}
 	}
 	l.runs, l.n, l.elements = runs, ops, int(elements)
+}
+
+// readReverts reads the operands of the reverts, whose runs were read.
+func (s *Sequence) readReverts(r *pack.Reader) {
+	for i := range s.log.reverts {
+		x := &s.log.reverts[i]
+		x.commit = s.log.commitOf(x.at)
+		for range r.Count(1) {
+			x.targets = append(x.targets, r.UpTo(x.commit))
+		}
+		growth := r.Signed()
+		x.growth = int(growth)
+
+		isOrdered := len(x.targets) > 0 && slices.IsSorted(x.targets) && x.targets[len(x.targets)-1] < x.commit
+		if !isOrdered || growth < -elementsMax || growth > elementsMax {
+			r.Fail("revert by commit %d", x.commit)
+			return
+		}
+	}
 }
 
 // readLengths computes the lengths before all runs of critical chains.
@@ -215,6 +267,10 @@ func (s *Sequence) readLengths(r *pack.Reader, g *causal.Graph) {
 			// It is the whole run, or its beginning.
 			size := min(s.log.end(i), end) - at
 			at += size
+			if run.kind == revert {
+				length = min(max(0, length+int64(s.log.reverts[run.pos].growth)), int64(run.element))
+				continue
+			}
 			// Operations beyond the end have no effect. The others add one element each, or remove one.
 			if int64(run.pos)+run.kind.reach(size) > length {
 				size = piece{kind: run.kind, pos: int(run.pos), n: size}.within(int(length)).n

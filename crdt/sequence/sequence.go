@@ -10,7 +10,8 @@
 // runs typed forwards or backwards.
 //
 // Elements are stored elsewhere: the package numbers them in order of insertion and reports changes to a Sink. Read
-// sequence.go first, then log.go; walker.go and integrate.go replay concurrent operations.
+// sequence.go first, then log.go; walker.go and integrate.go replay concurrent operations, and revert.go takes
+// the effect of commits away.
 //
 // Invariant: the order, and which operations are void for an invalid position, depend only on
 // the commits, not on their arrival order or on where a replay began. A replay therefore starts
@@ -134,7 +135,7 @@ func (s *Sequence) merge(g *causal.Graph, judge Judge, sink Sink, end int64) {
 	for s.merged < end {
 		c := s.log.commitOf(s.merged)
 		if span, ok := g.Critical(c); ok {
-			s.direct(min(end, s.log.firstOf(span.End)), sink)
+			s.direct(g, judge, min(end, s.log.firstOf(span.End)), sink)
 			s.release()
 			continue
 		}
@@ -143,7 +144,7 @@ func (s *Sequence) merge(g *causal.Graph, judge Judge, sink Sink, end int64) {
 }
 
 // direct applies the operations up to end without a replay: their authors had seen all earlier ones.
-func (s *Sequence) direct(end int64, sink Sink) {
+func (s *Sequence) direct(g *causal.Graph, judge Judge, end int64, sink Sink) {
 	for i := s.log.runOf(s.merged); s.merged < end; i++ {
 		r := &s.log.runs[i]
 		if s.merged == r.at {
@@ -156,6 +157,8 @@ func (s *Sequence) direct(end int64, sink Sink) {
 		case piece.kind == Insert:
 			sink.Insert(piece.pos, piece.element, int(piece.n))
 			s.length += int(piece.n)
+		case piece.kind == revert:
+			s.directRevert(g, judge, &s.log.reverts[piece.pos], sink)
 		default:
 			sink.Delete(piece.start(), int(piece.n))
 			s.length -= int(piece.n)
@@ -166,9 +169,15 @@ func (s *Sequence) direct(end int64, sink Sink) {
 // concurrent replays the operations from commit c to the next critical one.
 func (s *Sequence) concurrent(g *causal.Graph, judge Judge, c int, sink Sink) {
 	base, end := g.Base(c)
+	if len(s.log.revertsIn(base+1, end)) > 0 {
+		s.record(g, judge, causal.Span{First: c, End: end}, true).play(&countingSink{sink, &s.length})
+		s.merged = s.log.firstOf(end)
+		return
+	}
+
 	// The last walker is reused if it has less to catch up with than a new one would have to replay.
-	if w := s.walker; w == nil || w.next <= base+1 || !isCritical(g, w.base) {
-		from, length := s.replayStart(g, base)
+	if w := s.walker; w == nil || (w.next <= base+1 && !w.isKept) || !w.canFollow() {
+		from, length := s.replayStart(g, base, end)
 		s.walker = newWalker(g, &s.log, judge, from, length)
 	}
 	s.walker.follow(c, nil)
@@ -189,26 +198,36 @@ func (s *Sequence) release() {
 	}
 }
 
-// replayStart returns the commit at which a replay begins, if possible base, and the length there.
-func (s *Sequence) replayStart(g *causal.Graph, base int) (from, length int) {
+// replayStart returns the commit at which a replay up to commit end begins, if possible base, and the length there.
+func (s *Sequence) replayStart(g *causal.Graph, base, end int) (from, length int) {
 	if base >= 0 && s.log.firstOf(base+1) == s.merged {
 		if _, ok := s.lengthAt(base); !ok {
 			s.lengths = append(s.lengths, knownLength{int32(base), int32(s.length)})
 		}
 		return base, s.length
 	}
-	return s.known(g, base)
+	return s.known(g, base, end)
 }
 
-// known is the newest critical commit up to base of which the length is known.
-func (s *Sequence) known(g *causal.Graph, base int) (from, length int) {
+// known is the newest critical commit up to base of which the length is known, and from which a replay up to commit end
+// meets the targets of all its reverts.
+func (s *Sequence) known(g *causal.Graph, base, end int) (from, length int) {
 	for base >= 0 {
-		if length, ok := s.lengthAt(base); ok {
+		oldest := s.log.oldestTarget(base+1, end)
+		if length, ok := s.lengthAt(base); ok && oldest > base {
 			return base, length
 		}
-		base, _ = g.Base(base)
+		end = base + 1
+		base, _ = g.Base(min(base, oldest))
 	}
 	return -1, s.before
+}
+
+// walkerBefore returns a new walker for a replay of the commits from first to end-1.
+func (s *Sequence) walkerBefore(g *causal.Graph, judge Judge, first, end int) *walker {
+	base, _ := g.Base(first)
+	base, length := s.known(g, base, end)
+	return newWalker(g, &s.log, judge, base, length)
 }
 
 // lengthAt is the length at a critical commit.
@@ -220,8 +239,11 @@ func (s *Sequence) lengthAt(c int) (length int, ok bool) {
 	i := s.log.runOf(end - 1)
 	if r := s.log.runs[i]; r.length != unknown {
 		piece := s.log.cut(i, r.at, end).within(int(r.length))
-		if piece.kind == Insert {
+		switch piece.kind {
+		case Insert:
 			return int(r.length) + int(piece.n), true
+		case revert:
+			return int(r.length) + s.log.reverts[r.pos].growth, true
 		}
 		return int(r.length) - int(piece.n), true
 	}

@@ -41,7 +41,7 @@ func (t Tracker) At(pos int) Element {
 func (t Tracker) Present(e Element) (pos int, ok bool) {
 	i := t.w.itemOf(int32(e))
 	pos = t.w.tree.shownBefore(i)
-	if it := &t.w.items[i]; !it.gone {
+	if it := &t.w.items[i]; it.isShown() {
 		return pos + int(e) - int(it.first), true
 	}
 	return pos, false

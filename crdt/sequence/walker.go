@@ -27,10 +27,13 @@ type item struct {
 	first, n    int32
 	left, right int32 // the elements between which the first was inserted; left of the others is the one before
 	state       int32
-	gone        bool // deleted by any commit, or void
+	gone        int32 // the deletions that are in effect, and one more if the insertion is not
 }
 
 func (it *item) end() int32 { return it.first + it.n }
+
+// isShown reports whether the present sequence has the elements.
+func (it *item) isShown() bool { return it.gone == 0 }
 
 // deletion records the elements that a part of a deletion run has deleted, and links to the run's next part.
 type deletion struct {
@@ -52,8 +55,8 @@ type walker struct {
 	judge         Judge
 	base          int   // a critical commit, or -1
 	at            []int // the version it was moved to
-	hidden        []int // commits of that version, after base, that have no effect in it
-	void          []int // commits that have none in the version of all
+	hidden        []int // commits of that version, after base, that are void in it
+	void          []int // commits that are void in the version of all
 	next          int   // the next commit to replay
 	done          int64 // operations replayed
 	origin        int   // elements up to base
@@ -65,11 +68,17 @@ type walker struct {
 	deletions     []deletion     // parts of deletions
 	deletionLists []deletionList // of each run since run0
 	buf           []int          // scratch space for parents
+
+	inVersion switchboard // the commits that are void or reverted in the walker's version
+	inPresent switchboard // those that are reverted in the present one
+	reverted  *recording  // receives the changes of reverts, or nil
+	reached   int64       // the operations that the commits before next had when they were replayed
+	isKept    bool        // it has gone back for a revert, which the next one would have to repeat
 }
 
 func newWalker(g *causal.Graph, l *log, judge Judge, base, length int) *walker {
 	begin := l.firstOf(base + 1)
-	w := &walker{graph: g, log: l, judge: judge, base: base, next: base + 1, tree: newTree(), run0: len(l.runs), origin: l.elements}
+	w := &walker{graph: g, log: l, judge: judge, base: base, next: base + 1, tree: newTree(), run0: len(l.runs), origin: l.elements, reached: begin}
 	if begin < l.n {
 		w.run0 = l.runOf(begin)
 		// The run may have begun before base.
@@ -88,10 +97,15 @@ func newWalker(g *causal.Graph, l *log, judge Judge, base, length int) *walker {
 	return w
 }
 
+// canFollow reports whether the walker can go on: its base is still critical, and no commit has grown since its replay.
+func (w *walker) canFollow() bool {
+	return isCritical(w.graph, w.base) && w.log.firstOf(w.next) == w.reached
+}
+
 // follow replays the remaining commits before end, and passes their effects to the sink, unless it is nil.
 func (w *walker) follow(end int, sink Sink) {
 	spans := w.graph.Order(w.next, end)
-	w.next = end
+	w.next, w.reached = end, w.log.firstOf(end)
 	if !w.judge.Voids() {
 		for _, s := range spans {
 			w.do(s, sink)
@@ -116,6 +130,9 @@ func (w *walker) do(s causal.Span, sink Sink) {
 	w.done += end - first
 	_, void := slices.BinarySearch(w.void, s.First)
 	w.buf = w.graph.Parents(w.buf[:0], s.First)
+	if len(w.log.reverts) > 0 {
+		w.buf = withoutOldParents(w.graph, w.buf)
+	}
 	w.move(w.buf)
 	for i := w.log.runOf(first); first < end; i++ {
 		p := w.log.cut(i, first, end)
@@ -124,6 +141,8 @@ func (w *walker) do(s causal.Span, sink Sink) {
 		case p.n == 0:
 		case p.kind == Insert:
 			w.insert(p, void, sink)
+		case p.kind == revert:
+			w.revert(&w.log.reverts[p.pos], void)
 		default:
 			w.delete(p, i, void, sink)
 		}
@@ -139,7 +158,7 @@ func (w *walker) move(version []int) {
 	}
 	for _, c := range w.hidden {
 		if _, stays := slices.BinarySearch(hidden, c); !stays {
-			w.toggle(causal.Span{First: c, End: c + 1}, -1, 1)
+			w.inVersion.add([]int{c}, -1)
 		}
 	}
 	retreat, advance := w.graph.Diff(w.at, version)
@@ -151,13 +170,14 @@ func (w *walker) move(version []int) {
 	}
 	for _, c := range hidden {
 		if _, was := slices.BinarySearch(w.hidden, c); !was {
-			w.toggle(causal.Span{First: c, End: c + 1}, 1, -1)
+			w.inVersion.add([]int{c}, 1)
 		}
 	}
+	w.settle()
 	w.at, w.hidden = append(w.at[:0], version...), hidden
 }
 
-// hide lists the commits after base that have no effect in the version. Their insertions count as deleted elements, and
+// hide lists the commits after base that are void in the version. Their insertions count as deleted elements, and
 // their deletions are ignored.
 func (w *walker) hide(version []int) []int {
 	if !w.judge.Voids() {
@@ -168,17 +188,40 @@ func (w *walker) hide(version []int) []int {
 	return void[i:]
 }
 
-// toggle adds to the states of the elements that the commits inserted, and of those that they deleted.
+// A side is one of the two versions that a walker shows.
+type side bool
+
+const (
+	inVersion side = false
+	inPresent side = true
+)
+
+// toggle is affect for the walker's version. A call of settle must follow.
 func (w *walker) toggle(s causal.Span, inserted, deleted int32) {
+	w.affect(s, inserted, deleted, inVersion)
+}
+
+// affect adds to the counts of the elements that the commits inserted, and of the elements and commits that they deleted
+// or reverted.
+func (w *walker) affect(s causal.Span, inserted, deleted int32, in side) {
 	first, end := w.log.firstOf(s.First), w.log.firstOf(s.End)
 	if first == end {
 		return
 	}
+	change, board := (*walker).change, &w.inVersion
+	if in == inPresent {
+		change, board = (*walker).conceal, &w.inPresent
+	}
+
 	for i := w.log.runOf(first); first < end; i++ {
 		p := w.log.cut(i, first, end)
 		first += p.n
-		if p.kind == Insert {
-			w.change(int32(p.element-w.origin), int32(p.n), inserted)
+		switch p.kind {
+		case Insert:
+			change(w, int32(p.element-w.origin), int32(p.n), inserted)
+			continue
+		case revert:
+			board.add(w.log.reverts[p.pos].targets, deleted)
 			continue
 		}
 		for k := w.firstDeletion(i); k != none; k = w.deletions[k].next {
@@ -191,7 +234,7 @@ func (w *walker) toggle(s causal.Span, inserted, deleted int32) {
 			if k.kind == backspace {
 				target = k.target + int32(k.at+int64(k.n)-to)
 			}
-			w.change(target, int32(to-from), deleted)
+			change(w, target, int32(to-from), deleted)
 		}
 	}
 }
@@ -248,7 +291,7 @@ func (w *walker) split(i, e int32) int32 {
 	if rest.state == present {
 		seen = rest.n
 	}
-	if !rest.gone {
+	if rest.isShown() {
 		shown = rest.n
 	}
 	w.tree.resize(i, -seen, -shown)
@@ -277,13 +320,15 @@ func (w *walker) delete(p piece, i int, void bool, sink Sink) {
 		it := &w.items[k]
 		it.state = deleted
 		shown := int32(0)
-		if !it.gone && !void {
+		if it.isShown() && !void {
 			shown = n
 		}
 		if sink != nil && shown > 0 {
 			sink.Delete(w.tree.shownBefore(k), int(n))
 		}
-		it.gone = it.gone || !void
+		if !void {
+			it.gone++
+		}
 		w.tree.resize(k, -n, -shown)
 		w.addDeletion(i, deletion{at: p.at, target: e, n: n, kind: p.kind})
 		p.at += int64(n)

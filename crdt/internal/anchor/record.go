@@ -4,7 +4,8 @@
 // the text's log once to identify them, and then moves the marks with each change. After a compaction the trail
 // stands in for the dropped versions.
 //
-// Read record.go first, then index.go. undo.go moves marks to the copies that an undo inserts, which copies.go finds.
+// Read record.go first, then index.go. undo.go moves marks to the copies that an undo inserts across a horizon,
+// which copies.go finds.
 //
 // Invariant: the marks depend only on the commits, not on their order of arrival or on where the history begins.
 package anchor

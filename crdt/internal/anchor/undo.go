@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/rope"
@@ -12,7 +11,25 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/marks"
 )
 
-// Undo describes an undo of a text or its marks. An undo restores characters as copies, while anchors stay with the
+// Restore returns the writes that turn some registers into others.
+func Restore(have, want []Register) (writes []Write) {
+	values := make(map[string]string, len(have))
+	for _, r := range have {
+		values[r.ID] = r.Value
+	}
+	for _, r := range want {
+		if values[r.ID] != r.Value {
+			writes = append(writes, set(r.ID, []byte(r.Value)))
+		}
+		delete(values, r.ID)
+	}
+	for _, id := range slices.Sorted(maps.Keys(values)) {
+		writes = append(writes, Clear(id))
+	}
+	return writes
+}
+
+// Undo describes an undo of a text or its marks that restores characters as copies, while anchors stay with the
 // deleted originals. In the ideal history, which leaves out the undone commits and their undos, the originals are
 // still there. The marks are therefore found in that text, and carried over to the real one.
 type Undo struct {
@@ -29,10 +46,6 @@ type Undo struct {
 	IsUndo         func(commit int) bool // that the ideal history leaves out
 	SawUndo        func(commit int) bool // it follows one of those
 	IsCorrection   func(commit int) bool // of an undo
-
-	// SawStranded reports whether a later commit has seen a mark's commit and an undo that is concurrent with it, but no
-	// correction. The mark's ends were then still at the deleted originals.
-	SawStranded func(later, mark int) bool
 }
 
 // Undo returns the writes that give the text the marks of the ideal history.
@@ -106,9 +119,7 @@ func (x *Index) wantedMarks(u Undo, list []*pinned, real placements) map[string]
 	if len(real.onCopies) > 0 {
 		a.typed = x.typedAfterUndos(u, a)
 	}
-	typed := x.typedAmongCopies(u, a)
-	typedMarks := x.keepTypedFormats(u, list, real.restored, a, typed)
-	a.forget(typed)
+	a.forget(x.typedAmongCopies(u, a))
 
 	writers := make(map[string]int)
 	for _, r := range u.Registers {
@@ -162,12 +173,6 @@ func (x *Index) wantedMarks(u Undo, list []*pinned, real placements) map[string]
 	}
 	for _, m := range a.secondCopies(idealMarks) {
 		wanted[m.ID+spareMark] = m
-	}
-	outrankStranded(u, list, real.restored, wanted)
-	for _, m := range typedMarks {
-		if want := wanted[m.ID]; m.Start.Pos < want.Start.Pos || m.End.Pos > want.End.Pos {
-			wanted[m.ID+spareMark+strconv.Itoa(m.Start.Pos)] = m
-		}
 	}
 	return wanted
 }

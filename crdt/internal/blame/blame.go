@@ -1,7 +1,7 @@
 // Package blame finds the commit that has last changed a value, and so its author.
 //
 // The state tags each value with the commit that wrote it, so nothing is stored or loaded for this purpose. A removal
-// leaves no tag, so removals.go reads the later commits when a question needs them.
+// leaves no tag, so removals.go reads the later commits when a question needs them. undone.go looks behind undos.
 //
 // Invariant: a named author has signed the change, in a commit that repeats no other's. In any other case the result
 // says why the author is unknown.
@@ -80,7 +80,11 @@ func (f *Finder) Find(heads []commit.ID, path []string) (Result, error) {
 		return Result{Unknown: Unwritten}, nil
 	}
 	if shown.Name.Kind == commit.Register {
-		return f.describe(shown.WrittenBy(h))
+		n, err := f.creatorOf(shown)
+		if err != nil {
+			return Result{}, err
+		}
+		return f.describe(n)
 	}
 	if len(changes) == 0 && len(path) == 0 && !h.Compacted() { // the root holds only records
 		return Result{Unknown: Unwritten}, nil
@@ -99,6 +103,14 @@ func (f *Finder) lastOfMerged(parts [][]state.Name, known int) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	if last := slices.Max(changes); f.isUndo(last) {
+		return f.lastStanding(parts, last)
+	}
+	return f.lastOf(changes)
+}
+
+// lastOf describes the change that has seen all others.
+func (f *Finder) lastOf(changes []int) (Result, error) {
 	last := slices.Max(changes)
 	if f.lacksAny([]int{last}, changes) {
 		return Result{Unknown: Concurrent}, nil

@@ -216,7 +216,9 @@ func (a *applying) finish() error {
 		a.reportHidden()
 	}
 
-	d.State.Merge()
+	if err := d.merge(from); err != nil {
+		return err
+	}
 	d.dropSignatures()
 	d.releaseUnopened()
 	return nil

@@ -23,7 +23,9 @@ func (d *Doc) Unlock(key ed25519.PrivateKey) error {
 	if err := d.rebuild(d.Rules.Base(), d.History.IDs, d.Source()); err != nil {
 		return d.Break(err)
 	}
-	d.State.Merge()
+	if err := d.State.Merge(d); err != nil {
+		return d.Break(err)
+	}
 	return nil
 }
 

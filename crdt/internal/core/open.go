@@ -1,8 +1,10 @@
 package core
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"fmt"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -24,6 +26,7 @@ type Unsealed struct {
 	Ops      []byte      // all operations, encoded
 	Document []commit.Op // those without an object
 	Blobs    [][]byte    // the sorted roots of the attachments that they write
+	Reverts  bool        // one of them is an OpRevert
 }
 
 // Seal closes the open commit, and returns it with its head.
@@ -31,7 +34,12 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64, c Unsealed) (block.Block
 	if err := d.CheckKey(key); err != nil {
 		return block.Block{}, history.Head{}, err
 	}
-	b, err := d.Rules.Encode(c.Number, c.Parents, wall, c.Ops, c.Blobs)
+	if c.Reverts {
+		if err := d.signOldParent(key, c); err != nil {
+			return block.Block{}, history.Head{}, fmt.Errorf("seal commit of %s: %w", d.ID, err)
+		}
+	}
+	b, err := d.Rules.Encode(c.Number, c.Parents, wall, c.Ops, c.Blobs, c.Reverts)
 	if err != nil {
 		return block.Block{}, history.Head{}, fmt.Errorf("seal commit of %s: %w", d.ID, err)
 	}
@@ -51,4 +59,30 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64, c Unsealed) (block.Block
 	d.replica.Signatures.Put(id, head.Signature)
 	d.dropSignatures()
 	return b, head, nil
+}
+
+// OldParent returns the parent that a commit needs, besides the heads, to revert some commits: that of the oldest.
+func (d *Doc) OldParent(targets []int) (parent, oldest int) {
+	h := d.History
+	oldest = slices.MinFunc(targets, func(a, b int) int { return cmp.Compare(h.Gens[a], h.Gens[b]) })
+	return h.MainParent(h.Graph.Parents(nil, oldest)), oldest
+}
+
+// signOldParent provides the signature of a commit's OldParent. The target carries it, unless that parent is the author's.
+func (d *Doc) signOldParent(key ed25519.PrivateKey, c Unsealed) error {
+	h := d.History
+	parent, oldest := d.OldParent(h.Undos[c.Number])
+	id := h.IDs[parent]
+	target, err := d.Source().decode(h.IDs[oldest])
+	if err != nil {
+		return err
+	}
+	for _, p := range target.Commit.Parents {
+		if p.ID == id && p.Signature != nil {
+			d.replica.Signatures.Put(id, p.Signature)
+			return nil
+		}
+	}
+	d.replica.Signatures.Put(id, commit.Sign(key, d.ID, id))
+	return nil
 }

@@ -23,7 +23,9 @@ func (d *Doc) At(heads []commit.ID) (*Doc, error) {
 	if _, err := past.EnforceHorizons(from); err != nil {
 		return nil, err
 	}
-	past.State.Merge()
+	if err := past.merge(from); err != nil {
+		return nil, err
+	}
 	return past, nil
 }
 
@@ -51,7 +53,9 @@ func (d *Doc) at(version []int, from *Source) (*Doc, error) {
 	if err := past.rebuild(d.Rules.Base(), ids, from); err != nil {
 		return nil, err
 	}
-	past.State.Merge()
+	if err := past.merge(from); err != nil {
+		return nil, err
+	}
 	past.broken = fmt.Errorf("change %s: %w", d.ID, ErrPast)
 	return past, nil
 }
@@ -67,6 +71,5 @@ func (d *Doc) repeat(c history.Received, from *Source) error {
 			return err
 		}
 	}
-	d.State.Merge()
-	return nil
+	return d.merge(from)
 }

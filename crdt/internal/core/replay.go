@@ -139,7 +139,9 @@ func (d *Doc) Restart(base rules.Base, floor int) error {
 		return d.Break(err)
 	}
 	d.waiting.DropCompacted(d.History)
-	d.State.Merge()
+	if err := d.merge(from); err != nil {
+		return d.Break(err)
+	}
 	d.dropSignatures()
 	return nil
 }

@@ -83,6 +83,22 @@ func (s *Source) At(n int) (rules.Rules, rules.Content, error) {
 	return past.Rules, past.State.Fold(), nil
 }
 
+// sourced is a document whose commits come from a Source, which may be that of a later version.
+type sourced struct {
+	*Doc
+	from *Source
+}
+
+func (s sourced) Ops(n int) (*commit.Ops, error) { return s.from.ops(s.History.IDs[n]) }
+
+// merge brings the texts and lists up to date. An error must break the document.
+func (d *Doc) merge(from *Source) error {
+	if from == &d.stored {
+		return d.State.Merge(d)
+	}
+	return d.State.Merge(sourced{d, from})
+}
+
 // Ops returns the operations of commit n. A locked commit has none.
 func (d *Doc) Ops(n int) (*commit.Ops, error) { return d.Source().ops(d.History.IDs[n]) }
 

@@ -1,7 +1,7 @@
 // Package cursor finds the present place of a position in an earlier version of a text or list.
 //
 // A cursor is only a version and a position, so it costs the document nothing. The log of the text leads from there to
-// the present. Two cases need more: an undo restores deleted elements as copies (copy.go), and compaction drops the log,
+// the present. Two cases need more: an undo across a horizon restores copies (copy.go), and compaction drops the log,
 // whose outline then travels in commits of its own (trail.go, leave.go, and package trail).
 //
 // Read cursor.go first.

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/crdt/internal/trail"
 	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
 // TrailCommitsMax is the number of dropped commits that a trail keeps although the document does not name them. Each
@@ -81,12 +82,36 @@ func outline(d *core.Doc) *trail.Trail {
 			for _, n := range l.Deleted {
 				r.Deletes = append(r.Deletes, edits[n])
 			}
-			runs = append(runs, r)
+			runs = append(runs, withAbsences(r, l.Absences, edits))
 		}
 		trail.LinkCopies(runs, undoneBy)
 		t.Sequences[state.PathKey(o.Names())] = runs
 	})
 	return t
+}
+
+// withAbsences returns a run in which each period of absence is a deletion that the undo at its end voids. The run stays
+// as it is if void commits among these would make that wrong for the horizon.
+func withAbsences(r trail.Run, absences []sequence.Absence, edits []trail.Edit) trail.Run {
+	if absences == nil {
+		return r
+	}
+	exact := trail.Run{N: r.N, Insert: r.Insert}
+	for _, a := range absences {
+		e := edits[a.From]
+		if a.Until >= 0 {
+			isReopened := edits[a.Until].IsVoid() && !e.IsVoid()
+			e = trail.Edit{By: a.From, Voided: a.Until, Restored: trail.None}
+			if isReopened {
+				e.Restored = edits[a.Until].Voided
+			}
+		}
+		exact.Deletes = append(exact.Deletes, e)
+	}
+	if exact.Survives() != r.Survives() {
+		return r
+	}
+	return exact
 }
 
 // trailEdits returns, for each commit, the first change of membership that has voided it, and the one that has restored

@@ -2,6 +2,7 @@ package edit
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
@@ -10,7 +11,7 @@ import (
 
 // Backlog is edits that may need several commits.
 type Backlog struct {
-	Edits  []Edit
+	Edits  []Edit      // any reverts first
 	Undone []commit.ID // the commits that the edits undo; each new commit names at least one; nil for a transaction
 	Then   []Edit      // of upkeep, which follow the others
 }
@@ -70,12 +71,8 @@ func (e *Editor) openBacklog(previous *commit.ID) error {
 		tx.Add(nil, commit.Op{Code: commit.OpFrom, Data: previous[:]})
 	}
 
-	// Later commits name only the first target. If this one names several, the next has more room, so it is no failure
-	// if no edit fits here.
-	again := len(r.Undone) <= 1
-	r.Undone = r.Undone[:min(1, len(r.Undone))]
-
 	left := len(r.Edits)
+	reverts := r.beginsWithRevert()
 	// A commit holds the edits of at most one migration, which it identifies by clearing the register of that name.
 	mark := ""
 	if left > 0 && r.Edits[0].isMarked() {
@@ -98,10 +95,38 @@ func (e *Editor) openBacklog(previous *commit.ID) error {
 		r.Edits = r.Edits[1:]
 	}
 
+	if reverts {
+		if err := e.beginRevert(r.Undone); err != nil {
+			return err
+		}
+	}
+
+	// Later commits name only the first target, unless they have reverts. If this one names several, the next has more
+	// room, so it is no failure if no edit fits here.
+	again := len(r.Undone) <= 1
+	if !r.beginsWithRevert() {
+		r.Undone = r.Undone[:min(1, len(r.Undone))]
+	}
 	if len(r.Edits)+len(r.Then) == 0 {
 		e.backlog = nil
 	} else if again && len(r.Edits) == left {
 		return fmt.Errorf("undo in %s: an edit of %d bytes is too large: %w", e.doc.ID, len(r.Edits[0].Op.Data), ErrFull)
 	}
 	return e.take(tx)
+}
+
+func (b *Backlog) beginsWithRevert() bool {
+	return len(b.Edits) > 0 && b.Edits[0].Op.Code == commit.OpRevert
+}
+
+// beginRevert opens a commit that can revert some others.
+func (e *Editor) beginRevert(targets []commit.ID) error {
+	d := e.doc
+	if n := len(d.Rules.Tips()); n >= commit.ParentsMax {
+		return fmt.Errorf("undo in %s: %d heads: %w", d.ID, n, ErrHeads)
+	}
+	parent, _ := d.OldParent(d.History.Known(targets))
+	e.begin(slices.Sorted(slices.Values(append([]int{parent}, d.Rules.Tips()...))))
+	e.open.reverts = true
+	return nil
 }

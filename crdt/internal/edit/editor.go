@@ -35,6 +35,7 @@ type opened struct {
 	others  []commit.Op     // that have no object
 	blobs   state.Roots     // that the operations write
 	step    state.Step
+	reverts bool // it has the parent and the format for OpRevert
 }
 
 // Update attaches tx, runs f, and adds the edits that f has made in tx to the open commit. If f or an edit fails, nothing
@@ -125,7 +126,9 @@ func (e *Editor) take(tx *Tx) error {
 		o.ops++
 	}
 
-	d.State.Merge()
+	if err := d.State.Merge(d); err != nil {
+		return d.Break(err)
+	}
 	return nil
 }
 
@@ -170,7 +173,7 @@ func (e *Editor) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, history
 	if o == nil {
 		return block.Block{}, history.Head{}, nil
 	}
-	c := core.Unsealed{Number: o.number, Parents: o.parents, Ops: o.writer.Bytes(), Document: o.others, Blobs: o.blobs.Sorted()}
+	c := core.Unsealed{Number: o.number, Parents: o.parents, Ops: o.writer.Bytes(), Document: o.others, Blobs: o.blobs.Sorted(), Reverts: o.reverts}
 	b, head, err := e.doc.Seal(key, wall, c)
 	if err != nil {
 		return b, head, err

@@ -93,7 +93,7 @@ type Horizon struct {
 	Proposal
 	Witnessed bool
 
-	outside map[int]bool            // commits concurrent with At, and their descendants
+	outside map[int]bool            // commits concurrent with At or with a parent before it, and their descendants
 	acks    map[commit.Author][]int // each author's first commits that follow By
 }
 
@@ -119,8 +119,8 @@ func (z *Horizon) add(h History, n int, parents []int) {
 		return
 	}
 	outside := func(p int) bool { return z.outside[p] }
-	follows := func(p int) bool { return p >= z.At }
-	if slices.ContainsFunc(parents, outside) || !slices.ContainsFunc(parents, follows) {
+	precedes := func(p int) bool { return p < z.At }
+	if slices.ContainsFunc(parents, outside) || slices.ContainsFunc(parents, precedes) || len(parents) == 0 {
 		z.outside[n] = true
 		return
 	}
@@ -165,4 +165,19 @@ func (z *Horizon) hopeless(h History) bool {
 		}
 	}
 	return false
+}
+
+// Unbridged returns the first critical commit from at on that no later commit bridges by a parent before it, or None. An
+// undo has such a parent, and would cancel a horizon between its targets and itself.
+func Unbridged(g *causal.Graph, at int) int {
+	for span, parents := range g.Runs() {
+		if span.First <= at || len(parents) == 0 || int(slices.Min(parents)) >= at {
+			continue
+		}
+		_, at = g.Base(span.First - 1)
+	}
+	if at == g.Len() {
+		return None
+	}
+	return at
 }

@@ -98,6 +98,17 @@ func (t *Tracker) Pending(wrong func(Proposal) bool) (at int, awaited []commit.A
 	return at, awaited
 }
 
+// Newest returns the newest commit that is a horizon, or may become one, or None.
+func (t *Tracker) Newest() int {
+	newest := t.current
+	for _, z := range t.named {
+		if z.At > newest && !z.hopeless(t.history) {
+			newest = z.At
+		}
+	}
+	return newest
+}
+
 // Suggest returns a good commit to name as the next horizon, or None: the newest one that has
 // nothing concurrent with it and that every active writer has built on, so that their commits
 // still in transit follow it too.
@@ -115,7 +126,7 @@ func (t *Tracker) Suggest() int {
 	}
 	for _, s := range slices.Backward(g.CriticalSpans()) {
 		if at := min(s.End-1, bound); s.First <= at && at > middle {
-			return at
+			return Unbridged(g, at)
 		}
 	}
 	return None

@@ -38,7 +38,15 @@ func (c *correction) outline() []stretch {
 // wasShown reports whether the valid commits of a version show a stretch.
 func (c *correction) wasShown(s *stretch, version []int) bool {
 	has := func(n int) bool { return c.Graph.Contains(version, n) }
-	return !s.void && has(s.Inserted) && !slices.ContainsFunc(s.Deleted, has)
+	if s.void || !has(s.Inserted) {
+		return false
+	}
+	if s.Absences == nil {
+		return !slices.ContainsFunc(s.Deleted, has)
+	}
+
+	counts := func(n int) bool { return n >= 0 && has(n) && !c.IsVoid(c.Graph.Heads(), n) }
+	return !slices.ContainsFunc(s.Absences, func(a sequence.Absence) bool { return counts(a.From) && !counts(a.Until) })
 }
 
 // A passage is a range of the present elements of a text or list.

@@ -113,7 +113,7 @@ type Sealing interface {
 	// Take notes an operation without an object, which is the index-th of the open commit n.
 	Take(n, index int, op commit.Op)
 	// Encode returns the block of the open commit n, with encoded operations and the roots of their attachments.
-	Encode(n int, parents []int, wall uint64, ops []byte, blobs [][]byte) (block.Block, error)
+	Encode(n int, parents []int, wall uint64, ops []byte, blobs [][]byte, extended bool) (block.Block, error)
 	// Sealed follows once commit n has its ID. document is its operations without an object.
 	Sealed(n int, parents []int, document []commit.Op)
 }
@@ -160,6 +160,8 @@ type Amendments interface {
 type Storage interface {
 	// Floor returns the newest horizon in effect, or horizon.None.
 	Floor() int
+	// Named returns the newest commit that is a horizon, or was named as one and can still take effect, or horizon.None.
+	Named() int
 	// Settle puts horizons into effect after some commits were added. It returns the commits that this excludes, without
 	// which the caller must build the history again.
 	Settle(Past) (outside map[commit.ID]bool, err error)

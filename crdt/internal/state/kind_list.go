@@ -39,11 +39,21 @@ func (l *List) merge(g *causal.Graph, judge sequence.Judge) {
 	l.fresh = nil
 }
 
+func (l *List) restore(f *Rollback, o *Object) error {
+	null, _ := commit.AppendValue(nil, nil) // it is always valid
+	r := &restoring[string]{Sink: l, fresh: l.seq.Elements() - len(l.fresh), elements: ListElements(f, o), put: l.put, filler: string(null)}
+	err := r.merge()
+	l.fresh = nil
+	return err
+}
+
 // Insert implements sequence.Sink.
-func (l *List) Insert(pos, first, n int) {
-	l.values.Insert(pos, l.fresh[first-l.first:first-l.first+n])
+func (l *List) Insert(pos, first, n int) { l.put(pos, l.fresh[first-l.first:first-l.first+n]) }
+
+func (l *List) put(pos int, values []string) {
+	l.values.Insert(pos, values)
 	if l.edits != nil {
-		l.edits.insert(pos, n)
+		l.edits.insert(pos, len(values))
 	}
 }
 

@@ -26,6 +26,8 @@ type Sequence interface {
 	order() *ordered
 	// merge brings the elements up to date with the log.
 	merge(*causal.Graph, sequence.Judge)
+	// restore is merge for a log with new reverts. The rollback reads the elements that these show again.
+	restore(*Rollback, *Object) error
 }
 
 // Ordered reports whether the name is that of a text or a list.
@@ -46,6 +48,10 @@ type ordered struct {
 // the author can have seen are ignored, so the log depends only on the author's version, and not on the other applied
 // commits.
 func (o *ordered) do(s *Step, op commit.Op) (first int, inserted bool) {
+	if op.Code == commit.OpRevert {
+		o.seq.Revert(&s.history.Graph, s.commit, revertTargets(s.history, s.commit))
+		return 0, false
+	}
 	known := o.seq.Known(s.unseen)
 	if op.Code == commit.OpDelete {
 		o.seq.Delete(&s.history.Graph, s.commit, op.Pos, min(op.Count, known-op.Pos))

@@ -33,9 +33,22 @@ func (t *Text) merge(g *causal.Graph, judge sequence.Judge) {
 	t.fresh.clear()
 }
 
+func (t *Text) restore(f *Rollback, o *Object) error {
+	r := &restoring[rune]{Sink: t, fresh: t.seq.Elements(), elements: TextElements(f, o), filler: utf8.RuneError}
+	r.put = func(pos int, runes []rune) { t.put(pos, []byte(string(runes)), len(runes)) }
+	if len(t.fresh.places) > 0 {
+		r.fresh = t.fresh.places[0].element
+	}
+	defer t.fresh.clear()
+	return r.merge()
+}
+
 // Insert implements sequence.Sink.
-func (t *Text) Insert(pos, first, n int) {
-	t.rope.Insert(pos, t.fresh.part(first, n))
+func (t *Text) Insert(pos, first, n int) { t.put(pos, t.fresh.part(first, n), n) }
+
+// put inserts n code points.
+func (t *Text) put(pos int, data []byte, n int) {
+	t.rope.Insert(pos, data)
 	if t.edits != nil {
 		t.edits.insert(pos, n)
 	}

@@ -36,6 +36,8 @@ type Rollback struct {
 	from  Commits
 	parts map[*Object][]sequence.Part // of texts and lists as they are now
 	base  *Object                     // the state that the history begins with, once it was needed
+
+	insertions map[int]map[string][]commit.Op // see insertionsOf
 }
 
 // Rollback returns a rollback to a version that lacks no commit before first. Nothing is touched yet, and the judge is
@@ -148,10 +150,14 @@ func (f *Rollback) do(s *Step, ops *commit.Ops) {
 		return
 	}
 	for op := range ops.All() {
-		if op.Object >= 0 && objects[op.Object] != nil && op.Code != commit.OpInsert && op.Code != commit.OpDelete {
+		if op.Object >= 0 && objects[op.Object] != nil && !isOnElements(op.Code) {
 			objects[op.Object].do(s, op)
 		}
 	}
+}
+
+func isOnElements(c commit.Code) bool {
+	return c == commit.OpInsert || c == commit.OpDelete || c == commit.OpRevert
 }
 
 // Live reports whether a touched object was live in the earlier state, or whether an untouched one is live now.
@@ -181,16 +187,21 @@ func (f *Rollback) compare(now *Object) []sequence.Part {
 	} else {
 		parts = f.Align(now)
 	}
-	f.SetParts(now, parts)
-	return parts
-}
-
-// SetParts dictates the differences between a text or list and its earlier state.
-func (f *Rollback) SetParts(now *Object, parts []sequence.Part) {
 	if f.parts == nil {
 		f.parts = make(map[*Object][]sequence.Part)
 	}
 	f.parts[now] = parts
+	return parts
+}
+
+// Check returns an error if the earlier content of a text or list cannot be read.
+func (f *Rollback) Check(now *Object) (err error) {
+	if now.Name.Kind == commit.Text {
+		_, err = TextElements(f, now).Hunks()
+	} else {
+		_, err = ListElements(f, now).Hunks()
+	}
+	return err
 }
 
 // Fail keeps the first error. err may be nil.

@@ -3,7 +3,6 @@ package state
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
@@ -78,10 +77,11 @@ func (i *Elements[E]) load(element int) error {
 		return nil
 	}
 	h := f.state.history
-	ops, err := f.from.Ops(c)
+	byPath, err := f.insertionsOf(c)
 	if err != nil {
 		return err
 	}
+	ops := byPath[PathKey(i.names)]
 	i.take(ops, math.MaxInt)
 	if len(i.list) != end-first {
 		// Some insertions were beyond the elements that the author can have seen, and were ignored: see ordered.do.
@@ -94,13 +94,45 @@ func (i *Elements[E]) load(element int) error {
 }
 
 // take lists the elements that a commit has inserted, if its author had seen known elements.
-func (i *Elements[E]) take(ops *commit.Ops, known int) {
+func (i *Elements[E]) take(insertions []commit.Op, known int) {
 	i.list = nil
-	for op := range ops.All() {
-		if op.Code == commit.OpInsert && op.Pos-len(i.list) <= known && slices.Equal(NamesOf(ops.Objects, op.Object), i.names) {
+	for _, op := range insertions {
+		if op.Pos-len(i.list) <= known {
 			i.list = append(i.list, i.split(op)...)
 		}
 	}
+}
+
+// insertionsKeptMax is the number of commits whose insertions a rollback keeps.
+const insertionsKeptMax = 128
+
+// insertionsOf returns the insertions of commit c by PathKey. They are kept, since one commit may fill thousands of texts.
+func (f *Rollback) insertionsOf(c int) (map[string][]commit.Op, error) {
+	if byPath, ok := f.insertions[c]; ok {
+		return byPath, nil
+	}
+	ops, err := f.from.Ops(c)
+	if err != nil {
+		return nil, err
+	}
+
+	byPath := make(map[string][]commit.Op)
+	keys := make([]string, len(ops.Objects))
+	for op := range ops.All() {
+		if op.Code != commit.OpInsert {
+			continue
+		}
+		if keys[op.Object] == "" {
+			keys[op.Object] = PathKey(NamesOf(ops.Objects, op.Object))
+		}
+		byPath[keys[op.Object]] = append(byPath[keys[op.Object]], op)
+	}
+
+	if f.insertions == nil || len(f.insertions) == insertionsKeptMax {
+		f.insertions = make(map[int]map[string][]commit.Op)
+	}
+	f.insertions[c] = byPath
+	return byPath, nil
 }
 
 // loadBase reads the n elements with which the history begins.

@@ -7,12 +7,14 @@
 // which package sequence merges.
 //
 // Read kind.go first, which lists what each kind implements, and then dot.go, object.go and state.go. delta.go reports
-// changes, rollback.go goes back in time, and snapshot.go stores. packed.go keeps small maps encoded.
+// changes, rollback.go goes back in time, revert.go shows deleted elements again, and snapshot.go stores.
+// packed.go keeps small maps encoded.
 //
 // Invariant: the same commits give the same state, in whatever order they are applied.
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/causal"
@@ -27,7 +29,7 @@ type State struct {
 
 	history     *history.History
 	judge       sequence.Judge
-	touched     []Sequence       // texts and lists that are not up to date
+	touched     []*Object        // texts and lists that are not up to date
 	rollbackLog rollbackLog      // the dots that recent commits have removed
 	notes       map[string]*note // the objects as of the last call of Deltas, by key; nil before the first
 	noteKey     []byte           // a buffer for such a key
@@ -84,14 +86,14 @@ func (st *State) Do(s *Step, o *Object, op commit.Op) {
 	if m, ok := o.Content.(*Map); ok && op.Code == commit.OpClear {
 		s.cleared = append(s.cleared, m)
 		st.touchBelow(o)
-	} else if m, ok := o.Content.(Sequence); ok && (len(st.touched) == 0 || st.touched[len(st.touched)-1] != m) {
-		st.touched = append(st.touched, m)
+	} else if o.Name.Ordered() && (len(st.touched) == 0 || st.touched[len(st.touched)-1] != o) {
+		st.touched = append(st.touched, o)
 	}
 }
 
 func (st *State) touchBelow(o *Object) {
-	if m, ok := o.Content.(Sequence); ok {
-		st.touched = append(st.touched, m)
+	if o.Name.Ordered() {
+		st.touched = append(st.touched, o)
 	}
 	if m, ok := o.Content.(*Map); ok {
 		for _, child := range m.All() {
@@ -111,10 +113,20 @@ func (s *Step) Prune(objects []*Object) {
 	}
 }
 
-// Merge brings texts and lists up to date.
-func (st *State) Merge() {
-	for _, m := range st.touched {
-		m.merge(&st.history.Graph, st.judge)
+// Merge brings texts and lists up to date. It reads commits only for a revert. After an error the state is wrong.
+func (st *State) Merge(from Commits) (err error) {
+	var reader *Rollback
+	for _, o := range st.touched {
+		m := o.Content.(Sequence)
+		if !m.order().seq.Restores() {
+			m.merge(&st.history.Graph, st.judge)
+			continue
+		}
+		if reader == nil {
+			reader = &Rollback{state: st, from: from}
+		}
+		err = cmp.Or(err, m.restore(reader, o))
 	}
 	st.touched = st.touched[:0]
+	return err
 }

@@ -89,6 +89,16 @@ func (t *WriteSet) Reach(path []Name) *WriteSet {
 	return t
 }
 
+// Unite adds what another entry says of its object, which is no map.
+func (t *WriteSet) Unite(o *WriteSet) {
+	t.Edited = t.Edited || o.Edited
+	t.Cleared = t.Cleared || o.Cleared
+	if t.elements == nil {
+		t.elements = make(map[string]bool)
+	}
+	maps.Copy(t.elements, o.elements)
+}
+
 // Names returns the touched children in order. For a cleared map these are the children of its two states a and b.
 func (t *WriteSet) Names(a, b *Object) []Name {
 	all := maps.Clone(t.Below)

@@ -49,7 +49,7 @@ func LinkCopies(runs []Run, undoneBy map[int]int) {
 
 // restorer returns the undo after which the elements' insertion is in effect, and none of their deletions.
 func (r *Run) restorer(undoneBy map[int]int) (undo int, ok bool) {
-	if r.survives() {
+	if r.Survives() {
 		return None, false
 	}
 	undo = None

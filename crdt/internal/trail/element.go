@@ -8,7 +8,7 @@ func (l *Locator) Element(version []int, element int) (pos int, deleted bool) {
 		return l.starts[len(l.runs)], false
 	}
 	i, offset := l.find(element)
-	if !l.runs[i].survives() {
+	if !l.runs[i].Survives() {
 		return l.starts[i], true
 	}
 	return l.starts[i] + offset, false

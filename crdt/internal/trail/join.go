@@ -32,7 +32,7 @@ func joinRuns(earlier, later []Run, seam int) (runs []Run) {
 		r = r.renumbered(func(node int) int { return node + seam })
 		for r.Insert.By == seam && r.N > 0 && len(earlier) > 0 {
 			old := &earlier[0]
-			if !old.survives() {
+			if !old.Survives() {
 				runs = append(runs, *old)
 				earlier = earlier[1:]
 				continue
@@ -54,7 +54,7 @@ func joinRuns(earlier, later []Run, seam int) (runs []Run) {
 		}
 	}
 	// Only a false trail has survivors left. They must not shift the positions of later versions.
-	return append(runs, slices.DeleteFunc(earlier, func(r Run) bool { return r.survives() })...)
+	return append(runs, slices.DeleteFunc(earlier, func(r Run) bool { return r.Survives() })...)
 }
 
 // followCopies returns a copy of the earlier runs, with the positions that their copies have at the later horizon.

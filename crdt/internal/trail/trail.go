@@ -42,9 +42,12 @@ type Node struct {
 // Edit names the nodes that decide whether an insertion or deletion has an effect in a version.
 type Edit struct {
 	By       int
-	Voided   int // the removal of its author, or None
+	Voided   int // the removal of its author, or the undo that has reverted a deletion, or None
 	Restored int // the invitation after that removal, or None
 }
+
+// IsVoid reports whether the edit is void at the horizon.
+func (e Edit) IsVoid() bool { return e.Voided != None && e.Restored == None }
 
 func (e Edit) countsIn(has func(node int) bool) bool {
 	if e.Voided == None || !has(e.Voided) {
@@ -58,7 +61,7 @@ type Run struct {
 	N       int
 	Insert  Edit
 	Deletes []Edit
-	// Copies is nil unless an undo has restored the elements. It holds the position of each one's copy at the horizon,
+	// Copies is nil unless an undo has copied the elements. It holds the position of each one's copy at the horizon,
 	// or None.
 	Copies []int
 }
@@ -67,13 +70,13 @@ func (r *Run) showsIn(has func(node int) bool) bool {
 	return r.Insert.countsIn(has) && !slices.ContainsFunc(r.Deletes, func(e Edit) bool { return e.countsIn(has) })
 }
 
-// survives reports whether the horizon has the elements.
-func (r *Run) survives() bool { return r.showsIn(func(int) bool { return true }) }
+// Survives reports whether the horizon has the elements.
+func (r *Run) Survives() bool { return r.showsIn(func(int) bool { return true }) }
 
 // follow returns the position at the horizon of an element or its copy, or None. start is that of the run.
 func (r *Run) follow(start, element int) int {
 	switch {
-	case r.survives():
+	case r.Survives():
 		return start + element
 	case r.Copies != nil:
 		return r.Copies[element]
@@ -104,7 +107,7 @@ func startsOf(runs []Run) []int {
 	starts := make([]int, len(runs)+1)
 	for i := range runs {
 		starts[i+1] = starts[i]
-		if runs[i].survives() {
+		if runs[i].Survives() {
 			starts[i+1] += runs[i].N
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
-// A deleted element never returns: an undo inserts a copy, before the original's tombstone. The histories of a
-// transition leave such undos out, so they refer to originals where the document holds copies. Matching the two carries
-// the transition's change over to the copies, and keeps all other edits of them.
+// Across a horizon a deleted element cannot return: an undo inserts a copy, before the original's tombstone. The
+// histories of a transition leave such undos out, so they refer to originals where the document holds copies. Matching the
+// two carries the transition's change over to the copies, and keeps all other edits of them.
 
-// align returns the differences between a text or list and its state after the transition.
-func (r *reverting) align(o *state.Object) []sequence.Part {
+// alignCopies returns the differences between a text or list and its state after the transition.
+func (r *reverting) alignCopies(o *state.Object) []sequence.Part {
 	if o.Name.Kind == commit.Text {
 		return alignElements(r, state.TextElements(r.Rollback, o), r.embedNames(o))
 	}
@@ -58,12 +58,6 @@ func alignElements[E comparable](r *reverting, i *state.Elements[E], name func(e
 	a := aligning[E]{Elements: i, undo: r, name: name, drop: make(map[int]bool), back: make(map[int][]int), gaps: []gap{{}}}
 	for _, c := range i.Object.Sequence().Contrasts(&h.Graph, r.doc.Rules, t.from, t.to, t.first) {
 		switch {
-		case !c.Is && t.isCopied != nil:
-			for number := c.First; number < c.First+c.N; number++ {
-				if t.isCopied[number] {
-					a.addAbsent(sequence.Contrast{N: 1, From: c.From, To: c.To, First: number})
-				}
-			}
 		case !c.Is:
 			a.addAbsent(c)
 		case c.From || c.To:
@@ -106,25 +100,12 @@ func (a *aligning[E]) openGap() {
 }
 
 func (a *aligning[E]) addSurvivors(c sequence.Contrast) {
-	if len(a.copies) <= len(a.originals) && a.undo.Err == nil && !a.awaitsOriginals() { // else more originals are to come
+	if len(a.copies) <= len(a.originals) && a.undo.Err == nil { // else more originals are to come
 		a.matchFrom(0)
 	}
 	a.present = append(a.present, sequence.Part{N: c.N, Was: c.To})
 	a.pos += c.N
 	a.openGap()
-}
-
-// awaitsOriginals reports whether a copy has no original yet, although all originals in the comparison have been copied.
-// The elements that a correction has moved are matched at the end.
-func (a *aligning[E]) awaitsOriginals() bool {
-	if a.undo.transition.isMoved {
-		return true
-	}
-	if a.undo.transition.isCopied == nil {
-		return false
-	}
-	matched := slices.DeleteFunc(match(a.originals, a.copies), func(i int) bool { return i < 0 })
-	return len(matched) < len(a.copies)
 }
 
 // nameLast replaces the last n elements of a list, which lie from a locus on, by their names.

@@ -15,7 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/marks"
 )
 
-// revertMarks replaces an undo's edits of marks by ones that follow the restored characters. The Tx takes no further edits.
+// revertMarks replaces an undo's edits of marks by those of whole maps, which follow any copies. The Tx takes no further edits.
 func (r *reverting) revertMarks(tx *edit.Tx) {
 	fixed := edit.NewTx(r.doc)
 	r.revertMarksBelow(tx, fixed, nil)
@@ -53,6 +53,10 @@ func (r *reverting) marksAfter(tx *edit.Tx, p *edit.Path) []anchor.Write {
 	// one.
 	at := append(o.Parent.Names(), state.MarksName(p.Name.Key))
 	ideal, idealRegisters := r.marksUnder(o, r.Judge, r.First)
+	idealRegisters = r.withoutMovedMarks(at, idealRegisters)
+	if r.isInPlace(o) {
+		return anchor.Restore(richtext.Registers(h, o.Marks()), idealRegisters)
+	}
 	letters := state.TextElements(ideal, o)
 	hunks, err := letters.Hunks()
 	r.Fail(err)
@@ -78,26 +82,13 @@ func (r *reverting) marksAfter(tx *edit.Tx, p *edit.Path) []anchor.Write {
 		Version:        r.Version,
 		Ideal:          r.Judge,
 		IdealText:      string(idealText),
-		IdealRegisters: r.withoutMovedMarks(at, idealRegisters),
+		IdealRegisters: idealRegisters,
 		SawUndo: func(n int) bool {
 			return slices.ContainsFunc(undos, func(undo int) bool { return h.Graph.Contains([]int{n}, undo) })
 		},
-		SawStranded:  func(later, mark int) bool { return r.sawStranded(undos, later, mark) },
 		IsUndo:       func(n int) bool { return n >= r.First && len(h.Undos[n]) > 0 },
 		IsCorrection: r.doc.IsUpkeep,
 	})
-}
-
-// sawStranded implements [anchor.Undo.SawStranded] for these undos.
-func (r *reverting) sawStranded(undos []int, later, mark int) bool {
-	saw := func(a, b int) bool { return r.doc.History.Graph.Contains([]int{a}, b) }
-	if later == mark || !saw(later, mark) {
-		return false
-	}
-
-	isCrossing := func(undo int) bool { return !saw(undo, mark) && !saw(mark, undo) && saw(later, undo) }
-	hasMoved := func(undo int) bool { return r.doc.IsUpkeep(undo) && saw(undo, mark) && saw(later, undo) }
-	return slices.ContainsFunc(undos, isCrossing) && !slices.ContainsFunc(undos, hasMoved)
 }
 
 // runsOf returns the runs that lead from an earlier text to the present one, of this length.
@@ -164,17 +155,6 @@ func (r *reverting) withoutMovedMarks(at []state.Name, registers []anchor.Regist
 		}
 	}
 	return slices.DeleteFunc(registers, func(m anchor.Register) bool { return isMoved(m) && undone[m.ID] })
-}
-
-// touchMarksOf makes a correction look at the marks of a text that late commits have edited. Their marks must move to an
-// undo's copies, and the text that they have typed among the originals must keep its marks.
-func (r *reverting) touchMarksOf(text []state.Name, late *state.WriteSet) {
-	last := len(text) - 1
-	at := append(slices.Clone(text[:last]), state.MarksName(text[last].Key))
-	isEdited := late.Covers(at) || late.Covers(text)
-	if isEdited && r.doc.State.Root.Descend(at) != nil {
-		r.Touched.Reach(at)
-	}
 }
 
 // markerOf returns the marker of a commit. One that cannot be read fails the undo.

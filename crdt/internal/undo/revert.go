@@ -17,13 +17,20 @@ type reverting struct {
 	*state.Rollback
 	targets    []int       // the commits that are undone
 	transition *transition // which texts and lists follow instead of the rollback's judge; nil for a correction
+
+	crossesHorizon bool                   // a target precedes a horizon, or is one
+	leftOut        []int                  // the commits that any of its supposed histories skips
+	inPlace        map[*state.Object]bool // the results of isInPlace
 }
 
 // newReverting returns a reverting of the version that the state shows, back to commit first. t may be nil.
 func (u *Undoer) newReverting(first int, targets []int, t *transition) *reverting {
-	r := &reverting{u, u.doc.Rollback(u.doc.Rules.Tips(), first), targets, t}
+	r := &reverting{Undoer: u, Rollback: u.doc.Rollback(u.doc.Rules.Tips(), first), targets: targets, transition: t}
+	r.inPlace = make(map[*state.Object]bool)
 	if t != nil {
 		r.Align = r.align
+		r.crossesHorizon = targets[0] <= u.doc.Rules.Named() || len(t.to.revived) > 0
+		r.leftOut = t.from.skipped
 	}
 	return r
 }
@@ -54,10 +61,23 @@ func (r *reverting) inverse(undone []int) ([]edit.Edit, error) {
 
 	r.Judge = wanted
 	r.First = wanted.skipped[0] // texts keep the copies of earlier undos
+	r.leftOut = slices.Concat(r.leftOut, wanted.skipped)
 	tx := edit.NewTx(r.doc)
 	r.keys(tx, nil, r.Touched, r.doc.State.Root, r.Root)
 	r.revertMarks(tx)
-	return tx.Edits, cmp.Or(tx.Err, r.Err)
+	return revertsFirst(tx.Edits), cmp.Or(tx.Err, r.Err)
+}
+
+func revertsFirst(edits []edit.Edit) []edit.Edit {
+	var reverts, others []edit.Edit
+	for _, e := range edits {
+		if e.Op.Code == commit.OpRevert {
+			reverts = append(reverts, e)
+		} else {
+			others = append(others, e)
+		}
+	}
+	return append(reverts, others...)
 }
 
 // findIn finds the state of the touched objects in a history that skips some commits.
@@ -103,8 +123,8 @@ func (r *reverting) object(tx *edit.Tx, p *edit.Path, t *state.WriteSet, now, th
 	if !r.Live(p.Name, now, then, t) {
 		if r.transition == nil && p.Name.Kind == commit.Map {
 			r.keys(tx, p, t, now, then) // a correction clears each object by name, so that it can be corrected in turn
-		} else if now.IsThere() {
-			tx.Clear(p)
+		} else {
+			r.remove(tx, p, t, now)
 		}
 		return
 	}
@@ -114,6 +134,9 @@ func (r *reverting) object(tx *edit.Tx, p *edit.Path, t *state.WriteSet, now, th
 		tx.Add(p, commit.Op{Code: commit.OpMake})
 	}
 
+	if p.Name.Ordered() && r.revertInPlace(tx, p, v.Now) {
+		return
+	}
 	switch c := v.Now.Content.(type) {
 	case *state.Map:
 		r.keys(tx, p, t, v.Now, v.Then)

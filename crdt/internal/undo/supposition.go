@@ -89,9 +89,6 @@ func (u *Undoer) without(first int, targets []int) *supposition {
 type transition struct {
 	from, to *supposition
 	first    int // the oldest commit that either leaves out
-
-	isCopied map[int]bool // by number, the only deleted elements to consider; nil for all
-	isMoved  bool         // a correction has made the copies, which may therefore follow their originals
 }
 
 // transitionFor returns the transition that undoes the targets.

@@ -1,11 +1,12 @@
-// Package undo computes the edits that take back an author's commits, or that apply void ones again.
+// Package undo computes the edits that take back an author's commits.
 //
-// An undo is a commit of ordinary edits, which names its targets. Its edits are the difference between the present state
-// and that of a supposed history, in which the targets have no effect. Package state computes that by a rollback.
+// An undo is a commit that names its targets. In a text or list one operation takes their effect away. Its other edits are
+// the difference between the present state and that of a supposed history, in which the targets have no effect. Package
+// state computes that by a rollback.
 //
 // Read undo.go first, which chooses the targets. supposition.go makes the histories, and revert.go the edits. Texts
-// need copies.go and marks.go, items of trees items.go, and keys with several kinds kinds.go. correct.go repairs an undo
-// that has crossed a concurrent edit. erase.go and lost.go use the same means for other ends.
+// need sequences.go and marks.go, and across a horizon copies.go. Items of trees need items.go, and keys with several kinds
+// kinds.go. correct.go repairs an undo that has crossed a concurrent edit. erase.go uses the same means for another end.
 //
 // Invariant: no change is reverted twice, and later edits by others stay.
 package undo

@@ -85,6 +85,8 @@ func (r *Rules) MayRetire(a commit.Author) bool { return r.Role(a) >= commit.Man
 
 func (r *Rules) Floor() int { return r.horizons.Current() }
 
+func (r *Rules) Named() int { return r.horizons.Newest() }
+
 // Suggest returns a good commit to name as the next horizon, or horizon.None.
 func (r *Rules) Suggest() int { return r.horizons.Suggest() }
 

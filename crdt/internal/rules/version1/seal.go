@@ -75,8 +75,8 @@ func (r *Rules) Take(n, index int, op commit.Op) {
 	}
 }
 
-func (r *Rules) Encode(_ int, parents []int, wall uint64, ops []byte, _ [][]byte) (block.Block, error) {
-	c := &commit.Commit{Wall: wall, Author: r.replica.Author, Ops: ops}
+func (r *Rules) Encode(_ int, parents []int, wall uint64, ops []byte, _ [][]byte, extended bool) (block.Block, error) {
+	c := &commit.Commit{Wall: wall, Author: r.replica.Author, Ops: ops, Extended: extended}
 	r.history.Link(c, parents, func(parent int) *commit.Signature {
 		if o := r.Origin(parent); o.MustSign(c) {
 			return o.Signature

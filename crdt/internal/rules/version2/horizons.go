@@ -24,6 +24,16 @@ func (p *Rules) Floor() int {
 	return horizon.None
 }
 
+func (p *Rules) Named() int {
+	newest := p.Floor()
+	for _, z := range p.ballots {
+		if !z.Broken() {
+			newest = max(newest, z.At)
+		}
+	}
+	return newest
+}
+
 // Settle has nothing to do: a horizon takes effect with its last vote, and excludes no commit.
 func (p *Rules) Settle(rules.Past) (map[commit.ID]bool, error) { return nil, nil }
 
@@ -42,7 +52,7 @@ func (p *Rules) Suggest(epoch commit.Digest) int {
 	least := slices.Max(slices.Concat([]int{middle + 1}, p.latest, p.epochs[epoch]))
 	for _, s := range slices.Backward(h.Graph.CriticalSpans()) {
 		if at := min(s.End-1, bound); at >= max(s.First, least) {
-			return at
+			return horizon.Unbridged(&h.Graph, at)
 		}
 	}
 	return horizon.None

@@ -78,9 +78,10 @@ func (p *Rules) Open(parents []int) int {
 func (p *Rules) Take(int, int, commit.Op)       {}
 func (p *Rules) Sealed(int, []int, []commit.Op) {}
 
-func (p *Rules) Encode(n int, parents []int, wall uint64, ops []byte, blobs [][]byte) (block.Block, error) {
+func (p *Rules) Encode(n int, parents []int, wall uint64, ops []byte, blobs [][]byte, extended bool) (block.Block, error) {
 	control := commit.Control{Blobs: blobs}
 	c := p.header(parents, wall, &commit.Envelope{Control: control.Encode(), Epoch: p.epochOf(n)})
+	c.Extended = extended
 	p.replica.Keys.Seal(p.history.Doc, c, ops)
 	return c.Encode()
 }
