@@ -14,6 +14,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
@@ -56,7 +57,7 @@ func Into(tx *edit.Tx, twin *core.Doc) (conflicts [][]string, _ error) {
 		m.object(tx.PathOf(all[key].path), m.base.values[key], now.values[key])
 	}
 	if m.base.digest != now.digest || len(tx.Edits) > 0 {
-		tx.Add(tx.PathOf(m.record.PathOf(r.Key)), commit.Op{Code: commit.OpSet, Data: r.Encode()})
+		m.write(r)
 	}
 	return m.conflicts, cmp.Or(m.read.Err, tx.Err)
 }
@@ -71,6 +72,15 @@ func (m *merging) receiptFor(now content) receipt.Receipt {
 	sum := sha256.Sum256(fmt.Append(r.Encode(), page.Author, page.History.Named(page.Rules.Tips())))
 	r.Key = receipt.Key(sum[:])
 	return r
+}
+
+// write also clears the next number, which is left over if this merge replaces a void one.
+func (m *merging) write(r receipt.Receipt) {
+	record := m.tx.PathOf(m.record.Path())
+	numbered := m.tx.Path(record, state.Name{Key: strconv.Itoa(m.record.Free), Kind: commit.Register})
+	m.tx.Add(m.tx.PathOf(m.record.PathOf(r.Key)), commit.Op{Code: commit.OpSet, Data: r.Encode()})
+	m.tx.Add(numbered, commit.Op{Code: commit.OpSet, Data: r.EncodeNumbered()})
+	m.tx.Remove(record, strconv.Itoa(m.record.Free+1))
 }
 
 // markerOf returns the marker of a commit of the page, or "" if that is compacted or still open.

@@ -4,7 +4,7 @@
 // The record lies among the members' names, which every release hides from apps and exports:
 //
 //	$merged:TWIN/KEY      a receipt: see Receipt.Encode
-//	$merged:TWIN/NUMBER   a receipt of release 0.6.0, from 0 on, which begins at the digest
+//	$merged:TWIN/NUMBER   the same from the digest on, numbered from 0: all that release 0.6.0 reads and writes
 //	$merged:TWIN/HASH     a tally: the sum that merges have added to the counter whose path has this hash
 //
 // Invariant: the merges that stand form a chain, and follow from the page's state alone.
@@ -63,7 +63,12 @@ type Receipt struct {
 // Encode returns the value of a receipt's register:
 //
 //	1 if it is withdrawn, else 0; parent (8 bytes); page (8); digest (32); generation (8, big-endian); heads (32 each)
-func (r Receipt) Encode() []byte {
+func (r Receipt) Encode() []byte { return r.encodeFrom(0) }
+
+// EncodeNumbered returns that of its numbered register.
+func (r Receipt) EncodeNumbered() []byte { return r.encodeFrom(headerSize) }
+
+func (r Receipt) encodeFrom(offset int) []byte {
 	data := slices.Concat([]byte{0}, r.Parent[:], r.Page[:], r.Digest[:])
 	if r.Withdrawn {
 		data[0] = 1
@@ -72,7 +77,7 @@ func (r Receipt) Encode() []byte {
 	for _, id := range r.Heads {
 		data = append(data, id[:]...)
 	}
-	value, _ := commit.AppendValue(nil, data) // bytes are a valid value
+	value, _ := commit.AppendValue(nil, data[offset:]) // bytes are a valid value
 	return value
 }
 
@@ -98,7 +103,8 @@ type Record struct {
 	Twin     string    // its ID
 	Standing []Receipt // the latest last
 	Lost     []Receipt
-	numbered []Receipt // the last ones, which are concurrent
+	Free     int       // the first missing number
+	numbered []Receipt // the last ones before it that have no key
 }
 
 // Path returns the names that lead to the record's map.
@@ -118,9 +124,12 @@ func Read(root *state.Object, page commit.ID, twin string) Record {
 	if o == nil {
 		return r
 	}
-	r.numbered = lastNumbered(o)
-
 	all := receiptsIn(o)
+	r.Free, r.numbered = lastNumbered(o)
+	r.numbered = slices.DeleteFunc(r.numbered, func(n Receipt) bool {
+		return slices.ContainsFunc(all, func(x Receipt) bool { return slices.Equal(x.Heads, n.Heads) })
+	})
+
 	best := make(map[Key]Receipt) // by parent
 	for _, x := range all {
 		if rival, ok := best[x.Parent]; !x.Withdrawn && (!ok || x.beats(rival, Key(page[:]))) {
@@ -161,24 +170,23 @@ func receiptsIn(record *state.Object) (list []Receipt) {
 	return list
 }
 
-// lastNumbered returns the receipts before the first missing number.
-func lastNumbered(record *state.Object) (list []Receipt) {
+// lastNumbered returns the first missing number, and the concurrent receipts before it.
+func lastNumbered(record *state.Object) (free int, list []Receipt) {
 	at := func(number int) *state.Object {
 		return record.Child(state.Name{Key: strconv.Itoa(number), Kind: commit.Register})
 	}
-	free := 0
 	for at(free).IsThere() {
 		free++
 	}
 	if free == 0 {
-		return nil
+		return 0, nil
 	}
 	for _, dot := range at(free - 1).Content.(*state.Register).Dots {
 		if r, ok := decode(dot, 0); ok {
 			list = append(list, r)
 		}
 	}
-	return list
+	return free, list
 }
 
 // twins returns the twins of which a page has records.
@@ -208,10 +216,7 @@ func All(root *state.Object, page commit.ID) (records []Record) {
 
 // Last returns the receipts whose versions together are what the page has of the twin.
 func (r Record) Last() []Receipt {
-	if n := len(r.Standing); n > 0 {
-		return r.Standing[n-1:]
-	}
-	return r.numbered
+	return slices.Concat(r.Standing[max(len(r.Standing)-1, 0):], r.numbered)
 }
 
 // Marker returns the marker of the merge that writes a receipt.

@@ -199,9 +199,8 @@ func (w *Workspace) list(ctx context.Context, id commit.ID, name string) error {
 
 // EditIndex makes an edit that state.AsUser would refuse.
 func (w *Workspace) EditIndex(ctx context.Context, f func(*crdt.Tx)) error {
-	_, err := w.index.stored.Edit(ctx, "", func(s *stored.State) error {
-		return s.Core.Transact(func(tx *crdt.Tx) error { f(tx); return nil })
-	})
+	edit := func(s *stored.State) error { return s.Core.Transact(func(tx *crdt.Tx) error { f(tx); return nil }) }
+	_, err := WhenReleased(ctx, w.index, func() ([]commit.ID, error) { return w.index.stored.Edit(ctx, "", edit) })
 	return err
 }
 
