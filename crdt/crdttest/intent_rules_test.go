@@ -84,7 +84,7 @@ func (list intents) undos() (acts []act) {
 	return acts
 }
 
-// undosCross reports whether any two undos are concurrent, which the guide lists as a limit.
+// undosCross reports whether any two undos are concurrent, which can leave a wrong value, but no wrong item or letter.
 func (list intents) undosCross() bool {
 	undos := list.undos()
 	return slices.ContainsFunc(undos, func(a act) bool {
@@ -118,25 +118,33 @@ func (p *intentPlay) checkIntents(root *docvalue.Node) error {
 
 func (p *intentPlay) checkItem(n *docvalue.Node, made *intent) error {
 	all, v := intents(p.intents).about(made.field, made.ids[0]), n.Get(made.ids[0])
-	if all.undosCross() || all.of(deletes, inserts, sets, moves).restoreShown() {
+	want := made.stands() && len(all.of(deletes).standing()) == 0
+	if all.of(deletes, inserts, sets, moves).restoreShown() {
 		p.ItemsWaived++
 		return nil
 	}
-	p.ItemsChecked++
-	switch want := made.stands() && len(all.of(deletes).standing()) == 0; {
-	case want != (v != nil):
+	if want != (v != nil) {
 		return fmt.Errorf("its existence is not %t", want)
-	case !want:
+	}
+	if !want {
+		p.ItemsChecked++
 		return nil
-	case made.field == "array":
+	}
+
+	// Only an undo of an erased item copies its notes.
+	var notes error
+	if made.field != "array" {
+		notes = checkNotes(v.Get("notes").String(), all, p.erased)
+	}
+	if all.undosCross() {
+		p.ItemsWaived++
+		return notes
+	}
+	p.ItemsChecked++
+	if made.field == "array" {
 		return checkRegister(v, all)
 	}
-	// An undo copies the whole item, unless the deletion has kept it.
-	copied := len(all.where(func(in *intent) bool {
-		return in == made || in.verb == deletes && (!in.undoable || in.field == "map" || p.erased)
-	}).undos()) > 0
-	return cmp.Or(checkRegister(v.Get("title"), all), checkNotes(v.Get("notes").String(), all, copied),
-		checkVotes(v.Get("votes"), all), p.checkPlace(n, made, all.of(inserts, moves).latest()))
+	return cmp.Or(checkRegister(v.Get("title"), all), notes, checkVotes(v.Get("votes"), all), p.checkPlace(n, made, all.of(inserts, moves).latest()))
 }
 
 func checkRegister(v *docvalue.Node, all intents) error {
@@ -169,8 +177,7 @@ func checkNotes(notes string, all intents, copied bool) error {
 		if slices.ContainsFunc(edits, func(in *intent) bool { return in.stands() == (in.verb == cuts) }) {
 			want = 0
 		}
-		exact := !copied && (len(edits) == 1 || len(edits.undos()) == 0)
-		if got := strings.Count(notes, letter); got < want || got > want && exact {
+		if got := strings.Count(notes, letter); got < want || got > want && !copied {
 			return fmt.Errorf("%q is there %d times instead of %d", letter, got, want)
 		}
 	}
