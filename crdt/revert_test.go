@@ -144,6 +144,36 @@ func TestAnUndoCancelsAHorizonOrCopies(t *testing.T) {
 	wantEverywhere(t, "do not pay", ann, bob, begun(t, 9, ann))
 }
 
+func TestTwoUndosAcrossAHorizonCopyAWordOnce(t *testing.T) {
+	for _, cuts := range [][2]func(*crdt.Tx){{cutting(3, 4), cutting(3, 4)}, {cutting(0, 7), cutting(3, 7)}} {
+		team := group(t, 2)
+		team[0].edit(typing(0, "do not pay"))
+		sync(t, team...)
+		for i, r := range team {
+			r.edit(cuts[i])
+		}
+		cut := []commit.ID{team[0].heads()[0].ID, team[1].heads()[0].ID}
+		for _, r := range team {
+			sync(t, team...)
+			r.edit(func(tx *crdt.Tx) { tx.Set("seen", true) })
+		}
+		sync(t, team...)
+		team[0].retire()
+		sync(t, team...)
+
+		for i, r := range team {
+			r.sealAfter(r.Revert(cut[i]))
+			if commit.IsExtended(r.order[len(r.order)-1]) {
+				t.Fatal("an undo has reverted a commit before the horizon")
+			}
+		}
+		for _, i := range []int{0, 1, 0} {
+			team[i].sealAfter(team[i].CorrectUndos(team[i].pull(team[1-i]).Applied))
+		}
+		wantEverywhere(t, "do not pay", team...)
+	}
+}
+
 func TestAnUndoCancelsAPrivateHorizon(t *testing.T) {
 	team := newTeam(t, 2)
 	ann, bob := team[0], team[1]

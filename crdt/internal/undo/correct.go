@@ -20,6 +20,7 @@ func (u *Undoer) Correct(late, undos []int) ([]edit.Edit, error) {
 	}
 	r := u.newReverting(undos[0], undos[:1], nil)
 	r.touchCrossed(late, undos)
+	r.touchUncopied(late, undos)
 	r.touchErased(late, func(live []state.Name) bool { return u.showsOwnUndo(live) || r.isHollow(live, late, undos) })
 	return r.inverse(nil)
 }
@@ -94,6 +95,38 @@ func (r *reverting) touchCrossed(late, undos []int) {
 	}
 }
 
+// touchUncopied touches the texts and lists in which the author and another member have concurrently undone edits from
+// before a horizon. Neither has copied what both had deleted. Two corrections would add up, so the best undo's author makes it.
+func (r *reverting) touchUncopied(late, undos []int) {
+	h, horizon := r.doc.History, r.doc.Rules.Named()
+	isCopying := func(n int) bool { return len(h.Undos[n]) > 0 && slices.Min(h.Undos[n]) <= horizon && !r.doc.IsUpkeep(n) }
+	rivals := slices.DeleteFunc(slices.Concat(undos, late), func(n int) bool { return !isCopying(n) })
+
+	for _, undo := range rivals {
+		if !r.IsOwnUndo(undo) {
+			continue
+		}
+		var mine, beaten, better state.WriteSet
+		r.touchBehind(&mine, undo)
+		for _, other := range rivals {
+			switch {
+			case h.Graph.Contains([]int{max(undo, other)}, min(undo, other)):
+			case h.Beats(undo, other):
+				r.touchBehind(&beaten, other)
+			default:
+				r.touchBehind(&better, other)
+			}
+		}
+		r.touchShared(nil, &mine, &beaten, func(path []state.Name) bool {
+			isOurs := path[len(path)-1].Ordered() && !better.Covers(path)
+			if isOurs {
+				r.Touched.Reach(path).Hidden = true
+			}
+			return isOurs
+		})
+	}
+}
+
 // touchBehind adds the objects of an undo, and those of the user's edit that it turns off or on.
 func (r *reverting) touchBehind(t *state.WriteSet, undo int) {
 	edit, _ := r.editBehind(undo)
@@ -126,10 +159,10 @@ func (r *reverting) touchShared(path []state.Name, a, b *state.WriteSet, wanted 
 }
 
 // sharedNames returns the children of a map that both a and b have touched. If both have cleared it, those are the
-// children that it has without the undone commits.
+// children that it has now, or without the undone commits.
 func (r *reverting) sharedNames(path []state.Name, a, b *state.WriteSet) []state.Name {
 	if a.Cleared && b.Cleared {
-		return a.Names(r.withoutUndos(path), nil)
+		return a.Names(r.withoutUndos(path), r.doc.State.Root.Descend(path))
 	}
 	if a.Cleared {
 		a, b = b, a
