@@ -156,6 +156,9 @@ func Request(ctx context.Context, h host.Host, to peer.ID, id protocol.ID, reque
 	var answer [1]byte
 	if _, unread := io.ReadFull(st, answer[:]); unread != nil {
 		st.Release()
+		if errors.Is(unread, network.ErrReset) { // on QUIC, the close of a stream that is reset already fails without saying so
+			return nil, 0, unread
+		}
 		return nil, 0, cmp.Or(err, unread)
 	}
 	return st, answer[0], nil
