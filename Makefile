@@ -296,6 +296,7 @@ habits: $(RELEASES)/p2pnode-0.3.0 $(RELEASES)/p2pnode-0.4.0 | dist
 workspaces: FIRST = $(shell date +%s)000
 workspaces: $(RELEASES)/p2pnode-0.4.0 $(RELEASES)/p2pnode-0.5.0
 	$(GO) test -count=1 -timeout 1h -v ./crdt/replica/internal/workspace -seed $(FIRST) -histories $(call size,40,20000)
+	$(GO) test -count=1 -timeout 1h ./crdt -run TestAcceptedEditsOutlastRemovals -repeat.first $(FIRST) -repeat.seeds $(call size,20,5000)
 	GOGC=400 $(GO) test -count=1 -timeout 4h ./crdt/replica -run TestLongHistories -histories.first $(FIRST) -histories.long $(call size,20,20000)
 	$(GO) test -count=1 -timeout 1h -v ./testground/internal/campaign/workspaces -workspaces.docs $(call size,10,1000) \
 		-workspaces.0.4.0 "$(realpath $(RELEASES)/p2pnode-0.4.0)" \

@@ -32,9 +32,6 @@ type Unlinked struct {
 	Missing []Attachment `json:"missing,omitempty"`
 	// Workspaces has the workspace of each document of Remains that is in one: see Client.SettleWorkspace.
 	Workspaces map[string]string `json:"workspaces,omitempty"`
-	// These are as in Removal, for all documents.
-	Unfetched []WorkspaceDoc `json:"unfetched,omitempty"`
-	Unsynced  bool           `json:"unsynced,omitempty"`
 }
 
 // Card returns the node's contact card.
@@ -112,6 +109,6 @@ func (s *server) deviceUnlink(ctx context.Context, r *request) (any, error) {
 	}
 	return Unlinked{
 		Removed: convert(u.Removed, docName), Remains: convert(u.Remains, docName), Workspaces: workspaces,
-		Missing: convert(u.Missing, missingOf), Unfetched: convert(u.Unfetched, workspaceDocOf), Unsynced: u.Unsynced,
+		Missing: convert(u.Missing, missingOf),
 	}, err
 }

@@ -32,6 +32,8 @@ type Doc struct {
 	Recoverable [][]string `json:"recoverable,omitempty"`
 	// LostWork is set for an owner while work of a lost device is void: see Client.ReapplyDoc.
 	LostWork *LostWork `json:"lost_work,omitempty"`
+	// LateWork lists the edits of removed or demoted members that have turned up afterwards, and stay.
+	LateWork []LateWork `json:"late_work,omitempty"`
 	// Private is set for a document of version 2.
 	Private bool `json:"private,omitempty"`
 	// Workspace is set for the index of a workspace.
@@ -286,6 +288,9 @@ func summaryOf(ctx context.Context, d *replica.Doc) (Doc, error) {
 	}
 	if w, unread := d.LostWork(ctx); unread == nil && !w.Empty() { // damage is reported above
 		x.LostWork = new(lostWorkOf(w))
+	}
+	if late, unread := d.LateWork(ctx); unread == nil && len(late) > 0 {
+		x.LateWork = convert(late, lateWorkOf)
 	}
 	if u, unread := d.Unconfirmed(ctx); unread == nil {
 		x.Unconfirmed = unconfirmedOf(u)

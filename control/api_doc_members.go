@@ -47,7 +47,7 @@ type InviteOptions struct {
 // RevokeOptions are the terms of a removal. The zero value removes a person and keeps their work.
 type RevokeOptions struct {
 	Device bool     // removes only the named device
-	Cut    []string // the last commits that stay valid; default: all that the node has
+	Cut    []string // the last commits that stay valid; none keeps all that a remaining writer or keeper has accepted
 }
 
 func (o RevokeOptions) query(doc, member string) url.Values {
@@ -63,18 +63,23 @@ type Removal struct {
 	Invited []Member `json:"invited"` // by a removed device; they stay
 	// Missing lists the attachments of removed devices that the node has failed to fetch, without their paths.
 	Missing []Attachment `json:"missing,omitempty"`
-	// Unfetched lists the documents of which an online member has a version that did not arrive. The edits of the removed
-	// devices in those versions are void.
-	Unfetched []WorkspaceDoc `json:"unfetched,omitempty"`
-	// Unsynced means that no member or keeper was reached first, so the member's work since the last sync is void.
-	Unsynced bool `json:"unsynced,omitempty"`
 }
 
-// CatchUpProgress counts the members' versions of documents that the running removals, demotions, unlinkings and
-// settlements wait for.
-type CatchUpProgress struct {
-	Done  int `json:"done"`
-	Total int `json:"total"` // 0 if none waits
+// LateWork is the edits of a removed or demoted device that its remover had not seen. They stay, since a writer or keeper
+// had accepted them.
+type LateWork struct {
+	Doc       WorkspaceDoc `json:"doc"`
+	Workspace string       `json:"workspace,omitempty"` // the ID of the one that the document is in
+	Device    string       `json:"device"`
+	Edits     int          `json:"edits"`
+	By        []string     `json:"by"` // the devices that had accepted them
+	// Cut discards these edits, as the cut of another removal of Device. It is empty if the removal of its inviter has ended
+	// its role, whose cut then decides.
+	Cut []string `json:"cut,omitempty"`
+}
+
+func lateWorkOf(w replica.LateWork) LateWork {
+	return LateWork{Doc: workspaceDocOf(w.Doc), Workspace: commitName(w.Workspace), Device: w.Device.String(), Edits: len(w.Edits), By: stringsOf(w.By), Cut: stringsOf(w.Cut)}
 }
 
 // DocMembers yields the authors that have a role in a document.
@@ -116,16 +121,6 @@ func (c *Client) SetRole(ctx context.Context, doc, member, role string) (Edited,
 // Revoke removes a person from a private document, and replaces its key. member is as in SetRole.
 func (c *Client) Revoke(ctx context.Context, doc, member string, o RevokeOptions) (Removal, error) {
 	return post[Removal](ctx, c, "doc/revoke", o.query(doc, member))
-}
-
-// CatchUpProgress returns how far the node has fetched the edits that changes of members wait for.
-func (c *Client) CatchUpProgress(ctx context.Context) (CatchUpProgress, error) {
-	return get[CatchUpProgress](ctx, c, "doc/catch-up", nil)
-}
-
-func docCatchUp(_ context.Context, _ *request, docs *replica.Replica) (any, error) {
-	done, total := docs.CatchUpProgress()
-	return CatchUpProgress{done, total}, nil
 }
 
 func (s *server) docMembers(ctx context.Context, r *request, d *replica.Doc) (any, error) {
@@ -300,7 +295,7 @@ func (p *params) removeOptions() replica.RemoveOptions {
 func removalOf(r replica.Removal) Removal {
 	return Removal{
 		Commit: commitName(r.Commit), Removed: convert(r.Removed, memberOf), Invited: convert(r.Invited, memberOf),
-		Missing: convert(r.Missing, missingOf), Unfetched: convert(r.Unfetched, workspaceDocOf), Unsynced: r.Unsynced,
+		Missing: convert(r.Missing, missingOf),
 	}
 }
 

@@ -26,7 +26,7 @@ type Recovery struct {
 	Doc Doc `json:"doc"`
 	Removal
 	// Reached counts the devices that have sent their commits first, and Unreached lists the members and keepers that
-	// have not. Work of the lost device that only those have is void.
+	// have not. Writers and keepers bring the lost device's edits when they return; its other work becomes LostWork.
 	Reached   int      `json:"reached"`
 	Unreached []Member `json:"unreached,omitempty"`
 	// Unlinked lists the lost devices that were linked to this one, and Remains the documents that still have them.

@@ -24,7 +24,7 @@ type WorkspaceDoc struct {
 // PendingDoc is a document that a change of its workspace's members has not reached.
 type PendingDoc struct {
 	WorkspaceDoc
-	Need string `json:"need"` // fetch, index, manager, owner, recovery-key, copy or work
+	Need string `json:"need"` // fetch, index, manager, owner, recovery-key or copy
 }
 
 // WorkspaceStatus says whether all documents have the members of their workspace, on this node.
@@ -34,6 +34,8 @@ type WorkspaceStatus struct {
 	Pending  []PendingDoc `json:"pending"`
 	// LostWork is as in Doc, for all documents. A removal leaves it out.
 	LostWork *LostWork `json:"lost_work,omitempty"`
+	// LateWork is as in Doc, for all documents. A removal leaves it out.
+	LateWork []LateWork `json:"late_work,omitempty"`
 	// VoidRemovals lists the members that this node has removed or demoted in vain. A removal leaves it out.
 	VoidRemovals []Member `json:"void_removals,omitempty"`
 	// Unconfirmed is as in Doc, for all documents. A removal leaves it out.
@@ -44,8 +46,6 @@ type WorkspaceStatus struct {
 type WorkspaceRemoval struct {
 	Removal
 	WorkspaceStatus
-	// Unsynced means that no member or keeper was reached first, so the member's work since the last sync is void.
-	Unsynced bool `json:"unsynced,omitempty"`
 }
 
 // CreateWorkspace creates a workspace, and returns its index. The arguments are those of CreatePrivateDoc. ShareDoc,
@@ -90,11 +90,19 @@ func (c *Client) WatchWorkspace(ctx context.Context, workspace string) iter.Seq2
 // may be "", those that the member owns stay pending, and no owner can be removed.
 // The daemon does not store the key.
 func (c *Client) RevokeInWorkspace(ctx context.Context, workspace, member, key string, device bool) (WorkspaceRemoval, error) {
-	form := url.Values{"workspace": {workspace}, "member": {member}, "key": {key}}
-	setFlag(form, "device", device)
-	r, err := postForm[WorkspaceRemoval](ctx, c, "workspace/revoke", form)
-	r.Removal.Unsynced = r.Unsynced // JSON fills only the outer field
-	return r, err
+	return c.RevokeInWorkspaceWith(ctx, workspace, member, key, RevokeOptions{Device: device})
+}
+
+// RevokeInWorkspaceWith is RevokeInWorkspace with all options. For the cut, see replica.WorkspaceRemoveOptions.
+func (c *Client) RevokeInWorkspaceWith(ctx context.Context, workspace, member, key string, o RevokeOptions) (WorkspaceRemoval, error) {
+	if len(o.Cut) > 0 {
+		if err := c.require(ctx, featureWorkspaceCut); err != nil {
+			return WorkspaceRemoval{}, err
+		}
+	}
+	form := url.Values{"workspace": {workspace}, "member": {member}, "key": {key}, "cut": o.Cut}
+	setFlag(form, "device", o.Device)
+	return postForm[WorkspaceRemoval](ctx, c, "workspace/revoke", form)
 }
 
 // WorkspaceStatus lists the documents that a change of members has not reached.
@@ -200,12 +208,13 @@ func workspaceStatusOf(pending []replica.PendingDoc) WorkspaceStatus {
 }
 
 func workspaceRevoke(ctx context.Context, r *request, w *replica.Workspace) (any, error) {
-	who, o := r.requireMember("member"), replica.WorkspaceRemoveOptions{Device: r.flag("device"), Key: r.optionalKey()}
+	who, terms := r.requireMember("member"), r.removeOptions()
+	o := replica.WorkspaceRemoveOptions{Device: terms.Device, Key: r.optionalKey(), Cut: terms.Cut}
 	if r.err != nil {
 		return nil, r.err
 	}
 	removal, pending, err := w.Remove(ctx, who, o)
-	return WorkspaceRemoval{removalOf(removal), workspaceStatusOf(pending), removal.Unsynced}, err
+	return WorkspaceRemoval{removalOf(removal), workspaceStatusOf(pending)}, err
 }
 
 func workspaceStatus(ctx context.Context, _ *request, w *replica.Workspace) (any, error) {
@@ -229,6 +238,12 @@ func fullStatusOf(ctx context.Context, w *replica.Workspace, pending []replica.P
 	}
 	status.Unconfirmed = unconfirmedOf(unconfirmed)
 	status.Complete = status.Complete && len(void) == 0 && status.Unconfirmed == nil
+
+	late, err := w.LateWork(ctx)
+	if err != nil {
+		return status, err
+	}
+	status.LateWork = convert(late, lateWorkOf)
 
 	lost, err := w.Index().LostWork(ctx)
 	if !lost.Empty() {

@@ -30,9 +30,7 @@ func (c *Client) LeaveWorkspace(ctx context.Context, workspace string, o LeaveOp
 // TakeOverWorkspace makes the node an owner by the recovery key, and removes another owner as RevokeInWorkspace does. The
 // daemon does not store the key.
 func (c *Client) TakeOverWorkspace(ctx context.Context, workspace, owner, key string) (WorkspaceRemoval, error) {
-	r, err := postForm[WorkspaceRemoval](ctx, c, "workspace/take-over", url.Values{"workspace": {workspace}, "member": {owner}, "key": {key}})
-	r.Removal.Unsynced = r.Unsynced // JSON fills only the outer field
-	return r, err
+	return postForm[WorkspaceRemoval](ctx, c, "workspace/take-over", url.Values{"workspace": {workspace}, "member": {owner}, "key": {key}})
 }
 
 func workspaceLeave(ctx context.Context, r *request, w *replica.Workspace) (any, error) {
@@ -50,5 +48,5 @@ func workspaceTakeOver(ctx context.Context, r *request, w *replica.Workspace) (a
 		return nil, r.err
 	}
 	removal, pending, err := w.TakeOver(ctx, owner, key)
-	return WorkspaceRemoval{removalOf(removal), workspaceStatusOf(pending), removal.Unsynced}, err
+	return WorkspaceRemoval{removalOf(removal), workspaceStatusOf(pending)}, err
 }

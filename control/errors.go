@@ -103,7 +103,6 @@ func specificClasses() []class {
 		{CodeUsage, "invite it to read, or with the card of a new repo; to restore those edits: p2pnode doc invite NAME CARD --role ROLE --revive", false, is(replica.ErrCut)},
 		{CodeUsage, "any device can claim that: ask the member whether the card is theirs, and if so add --same-person", false, is(replica.ErrPerson)},
 		{CodeUsage, "", false, is(replica.ErrLinked)},
-		{CodePartial, "to get such edits back, sync with that device, make the member a writer again, and repeat the command", false, as[*replica.UnfetchedError]},
 		{CodeAuth, "to list the members: p2pnode doc members NAME", true, is(replica.ErrUnconfirmed)},
 		// Workspaces
 		{CodeAuth, "to see what it needs: p2pnode workspace status WORKSPACE", true, is(replica.ErrHeld)},

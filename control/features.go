@@ -37,12 +37,14 @@ func features() []feature {
 		{name: "doc-formats", route: "doc/delta", param: "formats"},
 		{name: featureLongValues, probe: "transfers"},
 		{name: featureSave},
+		{name: featureWorkspaceCut},
 	}
 }
 
 const (
-	featureLongValues = "long-values"
-	featureSave       = "doc-save"
+	featureLongValues   = "long-values"
+	featureSave         = "doc-save"
+	featureWorkspaceCut = "workspace-cut"
 )
 
 // restartHint is the remedy for a daemon that is older than its client.

@@ -204,7 +204,6 @@ func (s *server) memberRoutes() []route {
 		{"POST", "doc/invite", s.events(s.docInvite)},
 		{"POST", "doc/role", s.events(s.docRole)},
 		{"POST", "doc/revoke", s.events(s.docRevoke)},
-		{"GET", "doc/catch-up", s.events(s.onReplica(docCatchUp))},
 		// api_doc_recover.go
 		{"POST", "doc/recover", s.events(s.docRecover)},
 		{"POST", "doc/recoverable", s.events(s.docRecoverable)},

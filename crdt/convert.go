@@ -76,7 +76,7 @@ func deltaOf(d state.Delta) Delta {
 func entriesOf(entries iter.Seq2[core.Entry, error]) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		for x, err := range entries {
-			e := Entry{ID: x.ID, Void: x.Void, Locked: x.Locked, Deltas: deltasOf(x.Deltas)}
+			e := Entry{ID: x.ID, Void: x.Void, Repeated: x.Repeated, Locked: x.Locked, Deltas: deltasOf(x.Deltas)}
 			if c := x.Commit; c != nil {
 				e.Author, e.Gen, e.Wall = c.Author, c.Gen, c.Wall
 				for _, p := range c.Parents {

@@ -46,7 +46,7 @@
 //   - An edit whose key is missing is stored and forwarded, but locked: it has no effect yet. A keeper is a replica
 //     that gets no keys, so all its edits are locked.
 //   - A horizon excludes no commit. Writers vote for it, and a commit that needs the earlier history cancels it.
-//   - A recovery voids the lost device's commits that it had not seen, and an owner can copy their edits.
+//   - A removal voids the edits that it had not seen. Those who had accepted them repeat them: see [Doc.RepeatAccepted].
 //
 // # Reading the code
 //

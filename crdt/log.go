@@ -29,8 +29,10 @@ type Entry struct {
 	Gen     uint64
 	Wall    uint64 // Unix milliseconds, by the author's clock
 	Parents []commit.ID
-	// Void means that the commit has no effect because its author was removed.
+	// Void means that the commit's author was removed. It has no effect, unless it is Repeated.
 	Void bool
+	// Repeated means that a void edit has its effect all the same: see [Doc.RepeatAccepted].
+	Repeated bool
 	// Locked means that the commit has no effect yet, because it or an ancestor lacks its key.
 	Locked bool
 	// Deltas are the commit's changes. Only Log sets them.
@@ -50,7 +52,7 @@ func (d *Doc) Log(since ...commit.ID) iter.Seq2[Entry, error] {
 }
 
 // VoidEdit returns the author's latest edit among some commits and their ancestors that a removal or demotion has
-// voided. ok is false if there is none.
+// voided, and that nobody has repeated. ok is false if there is none.
 func (d *Doc) VoidEdit(heads ...commit.ID) (id commit.ID, ok bool, err error) {
 	return d.core.VoidEdit(heads)
 }

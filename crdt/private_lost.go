@@ -1,11 +1,14 @@
 package crdt
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 )
 
-// LostWork is the work of lost devices that a recovery without a cut has voided, and that no owner has applied again.
+// LostWork is the work of lost devices that a recovery without a cut has voided, and that nobody has repeated.
 type LostWork struct {
 	Edits []commit.ID // parents first
 	// Removed lists the members that a lost device had removed or demoted, and that have their roles back.
@@ -30,10 +33,19 @@ func (d *Doc) LostWork() (w LostWork, err error) {
 	})
 
 	edits, err := d.core.Rules.LostEdits(d.core.Ops)
-	w.Edits = d.core.History.Named(edits.Pending)
+	w.Edits = d.core.History.Named(edits)
 	return w, err
 }
 
-// ReapplyEdits makes the edits of [Doc.LostWork] again, as this author's, so the content is as if they were valid. Seal
-// as for Undo. The error is [ErrLocked] if one of them lacks its key.
-func (d *Doc) ReapplyEdits() error { return d.undos.ReapplyEdits() }
+// ReapplyEdits repeats the edits of [Doc.LostWork], so the content is as if they were valid. Call Seal until it returns
+// the zero Block. The error is [ErrLocked] if one of them lacks its key.
+func (d *Doc) ReapplyEdits() error {
+	edits, err := d.core.Rules.LostEdits(d.core.Ops)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(edits, d.core.Rules.IsLocked) {
+		return fmt.Errorf("apply lost edits to %s: %w", d.ID(), ErrLocked)
+	}
+	return d.editor.Repeat(edits)
+}

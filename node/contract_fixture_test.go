@@ -150,9 +150,8 @@ func (f *fixture) receiver(ctx context.Context, name string) any {
 		"node.LockedError": &node.LockedError{}, "node.UnreachedError": &node.UnreachedError{},
 		"gossip.SizeError": &gossip.SizeError{}, "gossip.TopicError": &gossip.TopicError{},
 		"replica.DamagedError": &replica.DamagedError{}, "replica.StatusError": &replica.StatusError{},
-		"replica.UnfetchedError": &replica.UnfetchedError{},
-		"replica.UnsentError":    &replica.UnsentError{},
-		"replica.Fault":          new(replica.FaultForked), "replica.Ticket": &replica.Ticket{}, "replica.RecoveryKey": &replica.RecoveryKey{},
+		"replica.UnsentError": &replica.UnsentError{},
+		"replica.Fault":       new(replica.FaultForked), "replica.Ticket": &replica.Ticket{}, "replica.RecoveryKey": &replica.RecoveryKey{},
 	}[name]
 }
 

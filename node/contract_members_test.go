@@ -40,6 +40,7 @@ func membersMethods() []method {
 		{"replica.Doc.Revive", varies | onPrivate, func(*fixture) []any { return []any{newCard(), commit.Write} }},
 		{"replica.Doc.SetRole", varies | onPrivate, func(f *fixture) []any { return []any{f.newReader(), commit.Write} }},
 
+		{"replica.Doc.LateWork", onPrivate, nil},
 		{"replica.Doc.LostWork", onPrivate, nil},
 		{"replica.Doc.Reapply", onPrivate, func(*fixture) []any { return []any{replica.ReapplyOptions{}} }},
 		{"replica.RecoveryKey.Card", 0, nil},

@@ -220,7 +220,6 @@ var baseMethods = []method{
 
 	{"replica.Replica.Author", 0, nil},
 	{"replica.Replica.Block", 0, func(f *fixture) []any { return []any{f.head.Cid()} }},
-	{"replica.Replica.CatchUpProgress", reports, nil},
 	{"replica.Replica.Close", closes, nil},
 	{"replica.Replica.CreatePublic", 0, func(f *fixture) []any { return []any{rand.Text(), f.members()} }},
 	{"replica.Replica.Docs", 0, nil},
@@ -275,6 +274,5 @@ var baseMethods = []method{
 	{"replica.DamagedError.Unwrap", 0, nil},
 	{"replica.Fault.Weight", 0, nil},
 	{"replica.StatusError.Error", 0, nil},
-	{"replica.UnfetchedError.Error", 0, nil},
 	{"replica.Ticket.String", 0, nil},
 }

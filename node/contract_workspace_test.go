@@ -51,6 +51,7 @@ func workspaceMethods() []method {
 		{"replica.Workspace.MergedTwins", 0, nil},
 		{"replica.Workspace.Twins", 0, nil},
 		{"replica.Workspace.Unlist", mayFail, with("lost")},
+		{"replica.Workspace.LateWork", 0, nil},
 		{"replica.Workspace.VoidRemovals", 0, nil},
 		{"replica.Workspace.WaitDelivered", 0, nil},
 		{"replica.Workspace.WaitKept", mayFail, nil},

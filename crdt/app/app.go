@@ -294,11 +294,9 @@ func (a *App) Devices(ctx context.Context) (devices []Device, err error) {
 
 // Unlinked is the outcome of [App.Unlink]. It names documents as [App.Docs] does.
 type Unlinked struct {
-	Removed   []string       // the device was removed from these
-	Remains   []string       // a higher role must remove it from these: see [Doc.Revoke]
-	Missing   []Blob         // as in [Revoked]
-	Unfetched []WorkspaceDoc // as in [Revoked]
-	Unsynced  bool           // as in [Revoked]
+	Removed []string // the device was removed from these
+	Remains []string // a higher role must remove it from these: see [Doc.Revoke]
+	Missing []Blob   // as in [Revoked]
 }
 
 // Unlink ends the link with a device, such as a lost one. It gets no further documents, and is removed from those in
@@ -309,5 +307,5 @@ func (a *App) Unlink(ctx context.Context, device string) (Unlinked, error) {
 		return Unlinked{}, err
 	}
 	u, err := a.docs.Unlink(ctx, who)
-	return Unlinked{namesOf(u.Removed), namesOf(u.Remains), u.Missing, workspaceDocsOf(u.Unfetched), u.Unsynced}, err
+	return Unlinked{namesOf(u.Removed), namesOf(u.Remains), u.Missing}, err
 }

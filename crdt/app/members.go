@@ -100,7 +100,7 @@ func (a *App) Withdraw(ctx context.Context, ticket string) error {
 	return a.docs.Withdraw(ctx, t)
 }
 
-// SetRole changes the role of the member with this ID. A demotion waits for the member's edits as Remove does.
+// SetRole changes the role of the member with this ID. A demotion keeps the member's edits as Remove does.
 func (d *Doc[T]) SetRole(ctx context.Context, member string, role Role) error {
 	who, err := parseMember(member)
 	if err == nil {
@@ -110,39 +110,29 @@ func (d *Doc[T]) SetRole(ctx context.Context, member string, role Role) error {
 }
 
 // Remove removes the member with this ID, with all devices. The member keeps the edits that it has received, and can
-// read no later one. It needs a higher role than the member's. It first fetches the member's edits from the devices that
-// are online, as [replica.Doc.Remove] describes, and then the attachments. Other edits are lost: see [UnfetchedError] and
-// [Doc.Revoke].
+// read no later one. It needs a higher role than the member's. The member's edits stay if a remaining writer or keeper has
+// accepted them, even one that is away now: see [Doc.LateWork]. It first fetches those that only readers or the member
+// have, as [replica.Doc.Remove] describes, and then the attachments: see [Doc.Revoke].
 func (d *Doc[T]) Remove(ctx context.Context, member string) error {
 	return d.SetRole(ctx, member, commit.None)
 }
 
-// UnfetchedError means that a removal or demotion was made, but without all work that online members have.
-type UnfetchedError = replica.UnfetchedError
-
-// CatchUpProgress returns how far the running removals and demotions have fetched the members' edits: see
-// [replica.Replica.CatchUpProgress].
-func (a *App) CatchUpProgress() (done, total int) { return a.docs.CatchUpProgress() }
-
 // RevokeOptions are the terms of [Doc.Revoke].
 type RevokeOptions struct {
 	Device bool // the ID is that of one device, and the member's other devices stay
+	// Cut, unless it is "", is the version after which the member's work is discarded, such as [LateWork.Cut]. The member
+	// may have been removed before.
+	Cut string
 }
 
 // Revoked is the outcome of [Doc.Revoke].
 type Revoked struct {
 	Invited []string // the devices that a removed one had invited; they stay
 	Missing []Blob   // attachments that are lost, unless a remaining member or keeper has them
-	// Unsynced means that no member or keeper was reached first, as during a pause. The member's work since the last sync
-	// is void.
-	Unsynced bool
-	// Unfetched lists the documents of which an online device has a version that did not arrive. The member's edits in
-	// those versions are void.
-	Unfetched []WorkspaceDoc
 }
 
 func revokedOf(r replica.Removal) Revoked {
-	return Revoked{deviceKeys(r.Invited), r.Missing, r.Unsynced, workspaceDocsOf(r.Unfetched)}
+	return Revoked{deviceKeys(r.Invited), r.Missing}
 }
 
 // Revoke is Remove with options and an outcome.
@@ -151,7 +141,11 @@ func (d *Doc[T]) Revoke(ctx context.Context, id string, o RevokeOptions) (Revoke
 	if err != nil {
 		return Revoked{}, err
 	}
-	removal, err := d.doc.Remove(ctx, who, replica.RemoveOptions{Device: o.Device})
+	cut, err := parseCut(o.Cut)
+	if err != nil {
+		return Revoked{}, err
+	}
+	removal, err := d.doc.Remove(ctx, who, replica.RemoveOptions{Device: o.Device, Cut: cut})
 	return revokedOf(removal), err
 }
 

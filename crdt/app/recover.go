@@ -20,8 +20,8 @@ type RecoverOptions struct {
 // Recovery is the outcome of [Recover], as keys of devices.
 type Recovery struct {
 	Removed []string
-	// Unreached lists the members and keepers that did not answer. Work of the lost device that only they have is void:
-	// see [Doc.LostWork].
+	// Unreached lists the members and keepers that did not answer. Writers and keepers bring the lost device's edits
+	// when they return. For its other work, see [Doc.LostWork].
 	Unreached []string
 }
 
@@ -94,7 +94,8 @@ func (a *App) ListRecoverable(ctx context.Context, key, from string) (docs []str
 	return docs, err
 }
 
-// LostWork is the work of a lost device that has turned up after its recovery, and is void.
+// LostWork is the work of a lost device that has turned up after its recovery, and is void: its changes of members, and
+// the edits that only readers had.
 type LostWork struct {
 	Edits   int
 	Removed []string // the keys of the devices that it had removed or demoted, which have their roles back

@@ -6,7 +6,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
 
-func TestRecoverAndReapply(t *testing.T) {
+func TestRecoveryGetsLateWork(t *testing.T) {
 	ctx, ann, bob, stale, heir := patient(t), device(t, ""), device(t, ""), device(t, ""), device(t, "")
 	hers := must(app.Create[Board](ctx, ann, ""))
 	his := must(app.Join[Board](ctx, bob, must(hers.Invite(ctx, app.Write)), ""))
@@ -26,11 +26,38 @@ func TestRecoverAndReapply(t *testing.T) {
 	bob.SetOnline(true)
 	check(heir.Node().Connect(ctx, bob.Node().Addrs()[0]))
 	for _, err := range d.Watch(ctx) {
-		if check(err); must(d.LostWork(ctx)).Edits > 0 {
+		if check(err); must(d.Read(ctx)).Value.Votes > 0 {
 			break
 		}
 	}
-	same(t, must(d.Reapply(ctx, "")), app.LostWork{Edits: 1})
+	same(t, must(d.Reapply(ctx, "")), app.LostWork{})
 	b := must(d.Read(ctx)).Value
 	same(t, []any{b.Notes.String(), b.Cards.Len(), b.Votes}, []any{"late", 1, 2})
+}
+
+func TestLateWorkIsListedAndCut(t *testing.T) {
+	ctx, ann, bob, cem := patient(t), device(t, ""), device(t, ""), device(t, "")
+	hers := must(app.Create[Board](ctx, ann, ""))
+	his := must(app.Join[Board](ctx, bob, must(hers.Invite(ctx, app.Write)), ""))
+	cems := must(app.Join[Board](ctx, cem, must(hers.Invite(ctx, app.Write)), ""))
+	check(his.Wait(ctx, update(ctx, cems, func(b *Board) { b.Votes++ })))
+	check(cem.Node().Connect(ctx, bob.Node().Addrs()[0]))
+	ann.SetOnline(false)
+	check(cems.Wait(ctx, update(ctx, his, func(b *Board) { b.Notes.Set("late") })))
+	check(hers.Remove(ctx, bob.Device()))
+	bob.SetOnline(false)
+	ann.SetOnline(true)
+	for v, err := range hers.Watch(ctx) {
+		if check(err); v.Value.Notes.String() == "late" {
+			break
+		}
+	}
+
+	late := must(hers.LateWork(ctx))[0]
+	same(t, []any{late.Device, late.Edits, late.By}, []any{bob.Device(), 1, []string{cem.Device()}})
+	if _, err := hers.Revoke(ctx, late.Device, app.RevokeOptions{Cut: "yesterday"}); err == nil {
+		t.Error("a cut that is no version is accepted")
+	}
+	must(hers.Revoke(ctx, late.Device, app.RevokeOptions{Cut: late.Cut}))
+	same(t, must(hers.Read(ctx)).Value.Notes.String(), "")
 }

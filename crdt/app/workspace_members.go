@@ -63,7 +63,6 @@ const (
 	NeedOwner   = replica.NeedOwner   // an owner must come online
 	NeedKey     = replica.NeedKey     // an owner must call Settle with the recovery key
 	NeedCopy    = replica.NeedCopy    // a demotion or removal has voided its entry: copy its content, and forget it
-	NeedWork    = replica.NeedWork    // it was among Revoked.Unfetched on this device, so edits may be void
 )
 
 // PendingDoc is a document that a change of members has not reached.
@@ -96,6 +95,9 @@ func (w *Workspace) VoidRemovals(ctx context.Context) ([]string, error) {
 type RemoveOptions struct {
 	Device bool   // the ID is that of one device, and the member's other devices stay
 	Key    string // as in SettleOptions
+	// Cut is as in [RevokeOptions]: a version of one document, or several joined by dots. In all other documents it discards
+	// the late work.
+	Cut string
 }
 
 // Removal is the outcome of [Workspace.Remove].
@@ -115,7 +117,11 @@ func (w *Workspace) Remove(ctx context.Context, member string, o RemoveOptions) 
 	if err != nil {
 		return Removal{}, err
 	}
-	removal, left, err := w.space.Remove(ctx, who, replica.WorkspaceRemoveOptions{Device: o.Device, Key: key})
+	cut, err := parseCut(o.Cut)
+	if err != nil {
+		return Removal{}, err
+	}
+	removal, left, err := w.space.Remove(ctx, who, replica.WorkspaceRemoveOptions{Device: o.Device, Key: key, Cut: cut})
 	pending, err := pendingOf(left, err)
 	return Removal{revokedOf(removal), pending}, err
 }

@@ -17,6 +17,8 @@ const (
 	WrapSize = 80
 	// AddrsSizeMax is the maximum size of a Grant's Addrs in bytes.
 	AddrsSizeMax = 1024
+	// RepeatNamesMax is the maximum length of a Repeat's Last. A device needs one name for each author, as a rule.
+	RepeatNamesMax = 64
 
 	amendmentPurpose = "p2pnode/crdt/amendment/2\x00"
 )
@@ -29,6 +31,7 @@ const (
 //	2 keys       0, or 1, a new epoch and its claim; count; for each wrap: epoch, device, 80 bytes
 //	3 amendment  after; count; for each grant: card, role, keeper; revocation; signature
 //	4 horizon    the rest
+//	5 repeat     the last edits that it repeats, and those that it leaves out (both as after)
 //
 //	after        count, 32 bytes each
 //	keeper       0; 1 for a keeper; or 2 for a keeper with addresses, length, text
@@ -42,6 +45,7 @@ type Control struct {
 	Wraps     []Wrap
 	Amendment *Amendment
 	Horizon   []byte // see package crdt
+	Repeat    *Repeat
 }
 
 // The kinds of control.
@@ -50,7 +54,17 @@ const (
 	controlKeys
 	controlAmendment
 	controlHorizon
+	controlRepeat
 )
+
+// Repeat gives void edits their effect again, in their own places. Its author had accepted them before it heard of the
+// revocation that voids them.
+type Repeat struct {
+	// Last names the edits, at least one. Each stands for its ancestors by the same author too.
+	Last []ID
+	// Except names the edits that stay without effect, with all their ancestors.
+	Except []ID
+}
 
 // Wrap gives an epoch's key to one device.
 type Wrap struct {
@@ -120,6 +134,8 @@ func (c *Control) Encode() []byte {
 		return c.Amendment.append([]byte{controlAmendment})
 	case len(c.Horizon) > 0:
 		return append([]byte{controlHorizon}, c.Horizon...)
+	case c.Repeat != nil:
+		return appendIDs(appendIDs([]byte{controlRepeat}, c.Repeat.Last), c.Repeat.Except)
 	case c.Epoch == Digest{} && len(c.Wraps) == 0:
 		return nil
 	}
@@ -184,6 +200,8 @@ func ParseControl(c *Commit) (*Control, error) {
 		control.Amendment = readAmendment(r)
 	case controlHorizon:
 		control.Horizon = r.Bytes(r.Len())
+	case controlRepeat:
+		control.Repeat = readRepeat(r)
 	}
 	r.End()
 	switch {
@@ -193,6 +211,8 @@ func ParseControl(c *Commit) (*Control, error) {
 		return nil, fmt.Errorf("read control of kind %d: it is not canonical: %w", data[0], ErrMalformed)
 	case c.Envelope.IsEdit() != (data[0] == controlBlobs):
 		return nil, fmt.Errorf("read control of kind %d: edits and membership never share a commit: %w", data[0], ErrMalformed)
+	case control.Repeat != nil && !c.Extended:
+		return nil, fmt.Errorf("read a repeat: its commit lacks version %d: %w", versionExtended, ErrMalformed)
 	case c.Gen == 1 && control.Amendment != nil && control.Amendment.MakesOwner(c.Author) == c.Envelope.Delegated:
 		return nil, fmt.Errorf("read control of a first commit: version %d does not fit its author's role: %w", c.Envelope.version(), ErrMalformed)
 	}
@@ -212,6 +232,15 @@ func (c *Control) readKeys(r *pack.Reader) {
 		c.Wraps = append(c.Wraps, w)
 	}
 	ordered(r, c.Wraps, Wrap.Compare)
+}
+
+func readRepeat(r *pack.Reader) *Repeat {
+	x := &Repeat{Last: readIDs(r)}
+	x.Except = readIDs(r)
+	if len(x.Last) == 0 || len(x.Last) > RepeatNamesMax {
+		r.Fail("a repeat of %d edits", len(x.Last))
+	}
+	return x
 }
 
 func readAmendment(r *pack.Reader) *Amendment {

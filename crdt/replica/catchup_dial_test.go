@@ -106,22 +106,11 @@ func overLongLine(rtt, trips time.Duration) func(*person, peer.AddrInfo) replica
 }
 
 func TestRemovalWaitsForASlowHandshake(t *testing.T) {
-	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
+	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
 		o.returnUnconnected(overLongLine(3*time.Second, 5))
 		o.ann.dismiss(o.bob, &o.key)
 		o.ann.hasWork("acme/plan")
 		o.ann.hasPending("")
-	})
-}
-
-func TestRemovalTakesNoAnsweringMemberForOffline(t *testing.T) {
-	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
-		o.returnUnconnected(overLongLine(4500*time.Millisecond, 8))
-		removal, _, err := o.ann.acme().Remove(o.ctx, o.bob.Author(), replica.WorkspaceRemoveOptions{})
-		must.Succeed(t, err)
-		if len(removal.Unfetched) == 0 {
-			o.ann.hasWork("acme/plan")
-		}
 	})
 }
 
@@ -130,7 +119,7 @@ func TestRemovalWaitsForAHolePunch(t *testing.T) { testHolePunch(t, 3*time.Secon
 func TestRemovalWaitsForASecondHolePunch(t *testing.T) { testHolePunch(t, 25*time.Second) }
 
 func testHolePunch(t *testing.T, succeedsAfter time.Duration) {
-	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
+	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
 		o.returnUnconnected(func(ann *person, cem peer.AddrInfo) replica.Locator {
 			direct := ann.host
 			ann.host = hostBehindRouter{direct, cem.ID, time.Now().Add(time.Hour)}
@@ -143,8 +132,8 @@ func testHolePunch(t *testing.T, succeedsAfter time.Duration) {
 	})
 }
 
-// The relay has shown that Cem is online, even if it closes the circuit during the punch.
-func TestRemovalNamesTheWorkBehindAFailedHolePunch(t *testing.T) {
+// The relay has shown that Cem is online. The removal goes on without him, and he brings the work later.
+func TestWorkBehindAFailedHolePunchStays(t *testing.T) {
 	for _, circuit := range []time.Duration{time.Hour, 3 * time.Second} {
 		inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
 			o.returnUnconnected(func(ann *person, cem peer.AddrInfo) replica.Locator {
@@ -152,7 +141,18 @@ func TestRemovalNamesTheWorkBehindAFailedHolePunch(t *testing.T) {
 				return puncher{dialOnly{ann.host}, cem.ID, func() {}}
 			})
 			o.ann.dismiss(o.bob, &o.key)
-			o.ann.hasPending("acme:work plan:work ")
+			o.ann.hasPending("")
+			o.connect(o.cem, o.ann)
+			o.ann.hasWork("acme/plan")
 		})
 	}
+}
+
+func TestWorkBehindAVerySlowHandshakeStays(t *testing.T) {
+	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
+		o.returnUnconnected(overLongLine(4500*time.Millisecond, 8))
+		o.ann.dismiss(o.bob, nil)
+		o.connect(o.cem, o.ann)
+		o.ann.hasWork("acme/plan")
+	})
 }

@@ -3,7 +3,6 @@ package replica_test
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"testing"
@@ -61,7 +60,7 @@ func (p *person) hasWork(docs ...string) {
 	}
 }
 
-func TestRevocationWaitsForTheWorkOfOnlineMembers(t *testing.T) {
+func TestRevocationWaitsForTheWorkOfOnlineReaders(t *testing.T) {
 	dismiss := func(o *office) { o.ann.dismiss(o.bob, &o.key) }
 	for name, c := range map[string]struct {
 		pages, size int
@@ -98,7 +97,7 @@ func TestRevocationWaitsForTheWorkOfOnlineMembers(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
+			inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
 				pages := o.pages(c.pages)
 				o.holiday(o.bob, c.size, pages...)
 				o.bob.quit()
@@ -167,70 +166,49 @@ func TestUnlinkingWaitsForWork(t *testing.T) {
 	}
 }
 
-func TestRevocationNamesWorkThatDoesNotArrive(t *testing.T) {
+func TestRemovalGoesOnWithoutWorkThatDoesNotArrive(t *testing.T) {
 	for name, c := range map[string]struct {
+		cem   commit.Role
 		limit time.Duration
-		want  string
 		fault func(*office)
 	}{
-		"the member goes for good": {time.Minute, "plan:work ", func(o *office) {
+		"a reader goes for good": {commit.Read, time.Minute, func(o *office) {
 			o.bob.quit()
 			time.AfterFunc(5*time.Second, func() { o.cem.quit() })
 		}},
-		"the member is silent": {time.Minute, "acme:work p0:work plan:work ", func(o *office) {
+		"a reader is silent": {commit.Read, time.Minute, func(o *office) {
 			o.bob.quit()
 			o.cem.nic.Crash()
 		}},
-		"the target sends slowly": {130 * time.Second, "plan:work ", func(o *office) {
+		"a writer is silent": {commit.Write, 11 * time.Second, func(o *office) {
+			o.bob.quit()
+			o.cem.nic.Crash()
+		}},
+		"the target sends slowly": {commit.Read, 130 * time.Second, func(o *office) {
 			o.cem.quit()
 			o.bob.nic.SetLine(fabric.Line{Up: 10_000})
 		}},
+		"the target goes offline after its report": {commit.Read, 25 * time.Second, func(o *office) {
+			o.cem.quit()
+			time.AfterFunc(3*time.Second, func() { o.bob.SetOnline(false) })
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
+			inOffice(t, commit.Write, c.cem, func(t *testing.T, o *office) {
 				o.pages(1)
 				o.holiday(o.bob, 200_000, "acme/plan")
 				c.fault(o)
 				o.ann.SetOnline(true)
-				time.AfterFunc(15*time.Second, func() {
-					if done, total := o.ann.CatchUpProgress(); done != 0 || total != 1 {
-						t.Errorf("the progress is %d of %d, want 0 of 1", done, total)
-					}
-				})
 
 				began := time.Now()
 				_, pending, err := o.ann.acme().Remove(o.ctx, o.bob.Author(), replica.WorkspaceRemoveOptions{})
-				if got, took := needsOf(pending), time.Since(began); err != nil || got != c.want || took > c.limit {
-					t.Errorf("after %s the removal leaves %q, want %q: %v", took, got, c.want, err)
-				}
-				if _, total := o.ann.CatchUpProgress(); total != 0 {
-					t.Errorf("%d versions are still awaited", total)
+				if took := time.Since(began); err != nil || len(pending) > 0 || took > c.limit {
+					t.Errorf("after %s the removal leaves %q: %v", took, needsOf(pending), err)
 				}
 				hasRoles(t, o.ann.open("acme/plan"), commit.Owner, commit.None)
 			})
 		})
 	}
-}
-
-func TestUnfetchedWorkReturnsWithTheRole(t *testing.T) {
-	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
-		o.holiday(o.bob, 200_000, "acme/plan")
-		o.bob.quit()
-		time.AfterFunc(5*time.Second, func() { o.cem.quit() })
-		o.ann.SetOnline(true)
-		index := o.ann.acme().Index()
-		_, err := index.SetRole(o.ctx, o.bob.Author(), commit.Read)
-		if e, ok := errors.AsType[*replica.UnfetchedError](err); !ok || len(e.Docs) != 1 || e.Docs[0].Name != "plan" {
-			t.Fatalf("the demotion does not name the document: %v", err)
-		}
-
-		o.connect(o.person(3, replica.Options{Store: o.cem.store}), o.ann)
-		settle()
-		must.Get(index.SetRole(o.ctx, o.bob.Author(), commit.Write))
-		must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{}))
-		must.Get(index.SetRole(o.ctx, o.bob.Author(), commit.Read))
-		o.ann.hasWork("acme/plan")
-	})
 }
 
 func TestSlowLineIsNoIdleStream(t *testing.T) {

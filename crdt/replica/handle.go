@@ -114,7 +114,7 @@ func (v view[D]) List() (list []D) {
 }
 
 func (v view[D]) FetchWork(ctx context.Context, device commit.Author) error {
-	_, err := v.r.prepareUnlink(ctx, device)
+	err := v.r.prepareUnlink(ctx, device)
 	return err
 }
 

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -26,12 +25,10 @@ var ErrCut = membership.ErrCut
 // The error is [ErrPerson] if the card claims a member's person, [ErrCut] if the role would restore voided edits, and
 // [crdt.ErrRole] unless this device manages the document and has at least that role.
 func (d *Doc) InviteCard(ctx context.Context, card commit.Card, role commit.Role) (Ticket, error) {
-	short, err := d.prepareDemotion(ctx, card.Device, role)
-	if err != nil {
+	if err := d.prepareDemotion(ctx, card.Device, role); err != nil {
 		return Ticket{}, err
 	}
-	ticket, err := d.inviteWith(ctx, card.Device, func(m *membership.Amending) error { return m.Invite(card, role) })
-	return ticket, cmp.Or(err, unfetchedError(convert(short.Unfetched, exportEntry)))
+	return d.inviteWith(ctx, card.Device, func(m *membership.Amending) error { return m.Invite(card, role) })
 }
 
 // Revive is InviteCard for a device that was removed with a cut. With a role above Read, the edits that the cut has
@@ -62,33 +59,27 @@ func (d *Doc) inviteWith(ctx context.Context, device commit.Author, f func(*memb
 // devices. Only that device becomes an owner; the others become managers. None removes the person, as Remove does.
 //
 // A demotion ends the old grants and makes new ones in one commit, and so needs a higher role than the person's. The
-// person's work stays: SetRole waits for it as Remove does, and returns an [UnfetchedError] with the commit if some has not
-// arrived. It returns the zero ID if nothing had to change.
+// person's work stays, as after Remove. SetRole returns the zero ID if nothing had to change.
 func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) (commit.ID, error) {
 	if role == commit.None {
 		removal, err := d.Remove(ctx, who, RemoveOptions{})
-		return removal.Commit, cmp.Or(err, unfetchedError(removal.Unfetched))
+		return removal.Commit, err
 	}
 	if err := membership.CheckRole(role); err != nil {
 		return commit.ID{}, fmt.Errorf("change the role of %s in %s: %w", who, d.id, err)
 	}
-	short, err := d.prepareDemotion(ctx, who, role)
-	if err != nil {
+	if err := d.prepareDemotion(ctx, who, role); err != nil {
 		return commit.ID{}, err
 	}
-	id, err := membership.Change(ctx, &d.stored, func(m *membership.Amending) error { return m.SetRole(who, role, false) })
-	if err != nil || id == (commit.ID{}) { // the wait may have brought another manager's demotion
-		return id, err
-	}
-	return id, unfetchedError(convert(short.Unfetched, exportEntry))
+	return membership.Change(ctx, &d.stored, func(m *membership.Amending) error { return m.SetRole(who, role, false) })
 }
 
 // prepareDemotion is prepareDeparture if a member has a higher role than the given one.
-func (d *Doc) prepareDemotion(ctx context.Context, who commit.Author, role commit.Role) (departure.Shortfall, error) {
+func (d *Doc) prepareDemotion(ctx context.Context, who commit.Author, role commit.Role) error {
 	x := departure.Plan{Who: who, Demotion: true}
 	demotes, _ := stored.Query(ctx, &d.stored, func(s *stored.State) bool { return x.Leaving(s.Core).Highest() > role }) // the caller gets the same error later
 	if !demotes {
-		return departure.Shortfall{}, nil
+		return nil
 	}
 	return d.prepareDeparture(ctx, x)
 }

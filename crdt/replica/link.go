@@ -163,10 +163,8 @@ type Unlinked struct {
 	// only a higher role can remove one. A linked device with such a role does so when it hears of the unlinking.
 	// Otherwise a manager or the recovery key must.
 	Remains []*Doc
-	// These are as in [Removal], for all documents.
-	Missing   []commit.Blob
-	Unfetched []WorkspaceDoc
-	Unsynced  bool
+	// Missing is as in [Removal], for all documents.
+	Missing []commit.Blob
 }
 
 // Unlink ends the link with one of the person's devices, such as a lost one. It gets no further documents, and is
@@ -181,13 +179,11 @@ func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unli
 			return err
 		}
 		// This comes first, since the other devices remove one as soon as they hear that it is unlinked.
-		short, err := r.prepareUnlink(ctx, device)
-		if err != nil {
+		if err := r.prepareUnlink(ctx, device); err != nil {
 			return err
 		}
 		return r.links.Unlink(ctx, device, func(stray func(crdt.Device) bool) (err error) {
 			result, err = r.removeEverywhere(ctx, device, stray)
-			result.Unsynced, result.Unfetched = short.Unsynced, convert(short.Unfetched, exportEntry)
 			return err
 		})
 	})
@@ -198,7 +194,7 @@ func (r *Replica) Unlink(ctx context.Context, device commit.Author) (result Unli
 }
 
 // prepareUnlink is prepareDeparture for all documents that have a device as another member.
-func (r *Replica) prepareUnlink(ctx context.Context, device commit.Author) (departure.Shortfall, error) {
+func (r *Replica) prepareUnlink(ctx context.Context, device commit.Author) error {
 	var roots []*spaces.Doc
 	for _, d := range r.private.only(r.Docs()) {
 		circle, _ := d.mesh.ReadCircle(ctx) // the removal gets the same error

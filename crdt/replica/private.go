@@ -155,6 +155,7 @@ func (d *privateDoc) NoteReceived(ctx context.Context, turn stored.Turn, from pe
 	applied := c.Report.Applied
 	d.mesh.Spread(from, applied, c.AppliedHeads)
 	d.place.Recovery().ReportLostWork(ctx, turn, applied)
+	d.reportLateWork(ctx, turn, c)
 	d.followRecovery(applied)
 }
 

@@ -28,8 +28,8 @@ type RecoverOptions struct {
 type Recovery struct {
 	// Reached counts the devices that have sent their commits first.
 	Reached int
-	// Unreached lists the members and keepers that have not. Work of the lost device that only they have is void: see
-	// [Doc.LostWork].
+	// Unreached lists the members and keepers that have not. Writers and keepers repeat the lost device's edits
+	// when they return. For its other work, see [Doc.LostWork].
 	Unreached []crdt.Device
 	// Unlinked lists the lost devices that were linked to this one, and Remains the documents that still have them.
 	Unlinked []commit.Author
@@ -46,7 +46,8 @@ var errNoRecoveryKey = fmt.Errorf("only a private document has a recovery key: %
 // see [Workspace.Pending].
 //
 // The error is [ErrRecoveryKey] for another document's key, and [crdt.ErrMember] if the lost device is ambiguous or may
-// have this device's key. A repeated recovery with an earlier cut voids more.
+// have this device's key. A repeated recovery with an earlier cut voids more. In a workspace the cut is as in
+// [WorkspaceRemoveOptions], and needs Lost.
 func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions) (_ *Doc, removal Removal, err error) {
 	ctx, admitted, err := r.calls.Admit(ctx)
 	if err != nil {
@@ -55,14 +56,21 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 	defer admitted.End(&err)
 	heard := make(recovery.Answers)
 	d, err := r.fetchAs(ctx, key, o, heard)
-	if err == nil {
-		err = d.checkCut(ctx, o.RemoveOptions)
-	}
 	if err != nil {
 		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 	}
+	target := recovery.Target{Lost: o.Lost, Device: o.Device, Cut: o.Cut}
+	var cut spaces.Cut
+	if w := d.place.Indexed(); w != nil && len(o.Cut) > 0 {
+		if o.Lost == (commit.Author{}) {
+			return nil, removal, fmt.Errorf("recover %s: a cut in a workspace needs the key of the lost device: %w", o.Doc, crdt.ErrMember)
+		}
+		if cut, target.Cut, err = cutIn(ctx, w, o.Lost, o.RemoveOptions); err != nil {
+			return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
+		}
+	}
 
-	e, err := d.place.Recovery().Recover(ctx, key.signing(), recovery.Target{Lost: o.Lost, Device: o.Device, Cut: o.Cut}, r.Card())
+	e, err := d.place.Recovery().Recover(ctx, key.signing(), target, r.Card())
 	if err != nil {
 		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 	}
@@ -74,7 +82,7 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 	}
 	d.members.SyncBriefly(ctx)
 	if w := d.place.Indexed(); w != nil {
-		if _, err := w.Settle(ctx, spaces.SettleOptions{Key: key.signing()}); err != nil {
+		if err := settleRecovered(ctx, w, key, o, cut); err != nil {
 			return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 		}
 	}
@@ -82,4 +90,13 @@ func (r *Replica) Recover(ctx context.Context, key RecoveryKey, o RecoverOptions
 		return nil, removal, fmt.Errorf("recover %s: %w", o.Doc, err)
 	}
 	return d.Doc, removal, nil
+}
+
+// settleRecovered carries a recovery from the index into the documents, with its cut unless that is nil.
+func settleRecovered(ctx context.Context, w *spaces.Workspace, key RecoveryKey, o RecoverOptions, cut spaces.Cut) error {
+	if _, err := w.Settle(ctx, spaces.SettleOptions{Key: key.signing()}); err != nil || cut == nil {
+		return err
+	}
+	_, err := w.CutAll(ctx, cut, o.Lost, o.Device, key.signing()) // the key outranks everybody
+	return err
 }

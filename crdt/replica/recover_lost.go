@@ -13,8 +13,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
-// LostWork returns the work of a lost device that has turned up after its recovery, and is void. Only an owner gets
-// any. [Doc.Reapply] takes it over, and a repeated recovery with a cut rejects it. The index of a workspace adds the
+// LostWork returns the work of a lost device that has turned up after its recovery, and is void: its changes of members, and
+// the edits that no writer or keeper has repeated. Only an owner gets any.
+// [Doc.Reapply] takes it over, and a repeated recovery with a cut rejects it. The index of a workspace adds the
 // edits of all its documents that are here.
 func (d *Doc) LostWork(ctx context.Context) (w crdt.LostWork, err error) {
 	err = d.stored.Use(ctx, func(s *stored.State) (err error) { w, err = s.Core.LostWork(); return err })
@@ -35,14 +36,12 @@ type ReapplyOptions struct {
 	Key *RecoveryKey
 }
 
-// Reapply makes the removals and edits of [Doc.LostWork] again, as this device's, and returns that work. The lost device
+// Reapply repeats the removals and edits of [Doc.LostWork], and returns that work. The lost device
 // stays removed. Its invitations are not repeated, since a thief may have made them. The error is [crdt.ErrRole] unless
 // this device is an owner, and [crdt.ErrLocked] if the recovery key is needed.
 //
 // With the index of a workspace it includes [Workspace.Settle], and covers all documents. After an error, another call
 // applies the rest.
-//
-// Call it on one device only: concurrent calls insert texts twice.
 func (d *Doc) Reapply(ctx context.Context, o ReapplyOptions) (w crdt.LostWork, err error) {
 	p, ok := d.asPrivate()
 	if !ok && o.Key != nil {

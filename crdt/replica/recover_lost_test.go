@@ -49,7 +49,13 @@ func (x *loss) recoverAlone(l *lab) {
 	w := must.Get(x.d.LostWork(l.ctx))
 	areDevices(l.t, "void removals", w.Removed, 3)
 	areDevices(l.t, "void invitations", w.Invited, 5)
-	shows(l.t, x.d, "map[title:Trip]")
+
+	// A writer repeats the edit unasked.
+	if must.Get(x.b.Role(l.ctx, x.bob.Author())) == commit.Write {
+		shows(l.t, x.d, "map[chapter:written title:Trip]")
+	} else {
+		shows(l.t, x.d, "map[title:Trip]")
+	}
 }
 
 func TestRecoveryFromABackupCatchesUp(t *testing.T) {
@@ -70,7 +76,10 @@ func TestReapply(t *testing.T) {
 		must.Get(x.d.Reapply(l.ctx, replica.ReapplyOptions{}))
 		hasRoles(l.t, x.b, commit.None, commit.Write, commit.None, commit.Owner, commit.None)
 		shows(l.t, x.b, "map[chapter:written title:Trip]")
-		shows(l.t, x.cem.copyOf(x.d), "map[title:Trip]")
+		edit(l.t, x.d, set("later", 1))
+		if view(l.t, x.cem.copyOf(x.d))["later"] != nil {
+			l.t.Error("a member whom the lost device had removed reads on")
+		}
 		for _, n := range []byte{3, 5} {
 			must.Get(x.d.InviteCard(l.ctx, grantTo(n, 0).Card, commit.Read))
 		}
@@ -103,6 +112,7 @@ func TestACutRejectsLostWork(t *testing.T) {
 		if w := must.Get(x.d.LostWork(l.ctx)); !w.Empty() {
 			l.t.Errorf("%+v is still offered", w)
 		}
+		shows(l.t, x.d, "map[title:Trip]")
 	})
 }
 

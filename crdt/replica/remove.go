@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -18,8 +19,8 @@ type RemoveOptions struct {
 	// Device removes only the named device, not the other devices of its person.
 	Device bool
 	// Cut is the version up to which the target's edits, invitations and removals stay valid. An earlier version undoes
-	// a stolen device's changes. Default: everything that this node has. Only a recovery cuts before the horizon in
-	// effect; any other cut is raised to it.
+	// a stolen device's changes. Without a cut, all edits stay that a remaining writer or keeper has accepted. Only a
+	// recovery cuts before the horizon in effect; any other cut is raised to it.
 	Cut []commit.ID
 }
 
@@ -35,54 +36,46 @@ type Removal struct {
 	// Missing lists the attachments of removed devices that this node has failed to fetch; after a compaction, also those
 	// of unknown authors. They are lost unless a remaining member or keeper has them. Recover does not set it.
 	Missing []commit.Blob
-	// Unsynced means that Remove has reached no member or keeper first, as while offline. The work of the removed devices
-	// since the last sync is void. Recover does not set it.
-	Unsynced bool
-	// Unfetched lists the documents of which an online member has a version that did not arrive, or came without its key.
-	// The edits of the removed devices in those versions are void, until the devices are writers again. A single document
-	// or an index has its local name here. Recover does not set it.
-	Unfetched []WorkspaceDoc
 }
 
 // Remove removes a person from a private document, with all their devices, and replaces the document's key. The
 // argument who is the key of the person or of one of the devices. The error is [crdt.ErrRole] unless this device
 // manages the document and has a higher role than the target.
 //
-// A removal voids the target's commits that this node lacks. So Remove first waits for the versions that the online members
-// report: see [Replica.CatchUpProgress]. It gives up on a member after 30 seconds of failures, on the target after two
-// minutes, and on the others after 30 minutes: see [Removal.Unfetched]. If ctx ends first, nobody is removed; the target
-// gets at most half of that time. Remove then fetches the target's attachments for up to 30 seconds.
+// The target's edits stay if a remaining writer or keeper has accepted them before it hears of the removal, however late
+// that is: see [Doc.LateWork]. Remove first fetches those that online readers, keepers and the target have. It gives up on a
+// device after 30 seconds of failures, on the target after two minutes, and on the others after 30 minutes. If ctx ends
+// first, nobody is removed; the target gets at most half of that time. Remove then fetches the target's attachments for up
+// to 30 seconds.
 //
-// Remove cancels this node's open tickets, as does every manager that receives the removal. Repeating it with an earlier
-// cut voids more.
+// Remove cancels this node's open tickets, as does every manager that receives the removal. Repeating it with a cut
+// discards work afterwards. With a cut in the index of a workspace, it is [Workspace.Remove].
 func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
-	if err := d.checkCut(ctx, o); err != nil {
+	if len(o.Cut) > 0 && d.stored.Touch(ctx) == nil && d.IsWorkspace() {
+		return d.cutWorkspace(ctx, who, o)
+	}
+	if err := d.prepareDeparture(ctx, departure.Plan{Who: who, OneDevice: o.Device, Cut: o.Cut}); err != nil {
 		return Removal{}, err
 	}
-	prepare := d.prepareDeparture
-	if len(o.Cut) > 0 {
-		prepare = d.prepareCut
-	}
-	short, err := prepare(ctx, departure.Plan{Who: who, OneDevice: o.Device, Cut: o.Cut})
-	if err != nil {
-		return Removal{}, err
-	}
-
-	removal, err := d.remove(ctx, who, o)
-	if err != nil {
-		return Removal{}, err
-	}
-	removal.Unsynced, removal.Unfetched = short.Unsynced, convert(short.Unfetched, exportEntry)
-	return removal, nil
+	return d.remove(ctx, who, o)
 }
 
-// prepareCut is prepareDeparture for a removal with a cut.
-func (d *Doc) prepareCut(ctx context.Context, x departure.Plan) (departure.Shortfall, error) {
-	p, ok := d.asPrivate()
-	if !ok { // the revocation is refused
-		return departure.Shortfall{}, nil
+// prepareDeparture fetches the work of a member who is about to lose its role, in a document of any kind.
+func (d *Doc) prepareDeparture(ctx context.Context, x departure.Plan) error {
+	err := d.stored.WhileOpen(ctx, func(ctx context.Context) error {
+		p, ok := d.asPrivate()
+		switch {
+		case !ok || d.place.FindWorkspace(ctx) != nil: // the revocation is refused
+			return nil
+		case len(x.Cut) > 0:
+			return d.replica.departures.PrepareCut(ctx, p.place, x)
+		}
+		return d.replica.departures.Prepare(ctx, x, p.place)
+	})
+	if err != nil {
+		return fmt.Errorf("fetch the work of %s in %s: no role was changed: %w", x.Who, d.id, err)
 	}
-	return d.replica.departures.PrepareCut(ctx, p.place, x)
+	return nil
 }
 
 // remove writes the revocation for Remove and for the unlinking of a device, which have prepared it. The result tells the

@@ -59,11 +59,6 @@ func (r *Replica) Restore(ctx context.Context, from *Doc, o RestoreOptions) (_ *
 // restoreRecords copies a document's records other than its history: pending work, dropped commits, rescues and, if o
 // asks for them, tickets.
 func (d *Doc) restoreRecords(ctx context.Context, from *Doc, o RestoreOptions) error {
-	if w := from.place.Indexed(); w != nil {
-		if err := w.CopyUnfetched(ctx, d.place); err != nil {
-			return err
-		}
-	}
 
 	turn, err := d.stored.TakeTurn(ctx) // the turn keeps out Forget, and a ticket that is being redeemed
 	if err != nil {

@@ -38,7 +38,8 @@ func TestWorkspaceSyncsWithAMemberWhoMissedTheRecovery(t *testing.T) {
 		o.connect(heir, o.cem)
 		time.Sleep(10 * time.Second) // of virtual time
 		o.cem.hasPending("")
-		heir.hasLostEdits(1)
+		heir.hasLostEdits(0)
+		shows(t, heir.open("acme/plan"), "map[v:2]")
 	})
 }
 
@@ -138,18 +139,6 @@ func TestWorkspaceReportsTheDocumentOfADemotedWriter(t *testing.T) {
 		o.expect("forget", o.bob.Forget(o.ctx, notes.ID().String()), nil)
 		o.bob.hasPending("")
 	})
-}
-
-func TestWorkspaceRemovalReportsAFailedSync(t *testing.T) {
-	for _, paused := range []bool{false, true} {
-		inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
-			o.ann.SetPaused(paused)
-			removal, _, err := o.ann.acme().Remove(o.ctx, o.bob.Author(), replica.WorkspaceRemoveOptions{})
-			if err != nil || removal.Unsynced != paused {
-				t.Errorf("paused is %t, and Unsynced %t: %v", paused, removal.Unsynced, err)
-			}
-		})
-	}
 }
 
 func TestWorkspaceNamesIgnoreNormalisation(t *testing.T) {

@@ -3,11 +3,10 @@ package replica_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"time"
-
-	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
@@ -52,7 +51,7 @@ func newLife(seed uint64) life {
 }
 
 func (s *story) options() replica.Options {
-	return replica.Options{Locator: new(dialOnly), TrashTime: storyTrashTime}
+	return replica.Options{Locator: new(dialOnly), TrashTime: storyTrashTime, Logger: slog.New(&s.givenUp)}
 }
 
 func (s *story) ownNewPages() {
@@ -282,41 +281,6 @@ func (s *story) about(who int) string {
 func (s *story) mayBeLost(page commit.ID) bool {
 	since, deleted := s.deleted[page]
 	return s.purged[page] || (deleted && time.Since(since) >= storyTrashTime)
-}
-
-// giveUpExpired discards the spared pages, and has the owner force its pending ones, if all of them wait for expired edits.
-func (s *story) giveUpExpired(pending []replica.PendingDoc) {
-	s.discardSpared()
-	hasOtherCause := func(d replica.PendingDoc) bool { return d.Need == replica.NeedFetch || !s.awaitsExpired(d.ID) }
-	if len(pending) == 0 || slices.ContainsFunc(pending, hasOtherCause) {
-		return
-	}
-	s.log("0 gives up expired edits")
-	o := s.settleOptions()
-	o.Force = true
-	must.Get(s.people[0].acme().Settle(s.ctx, o))
-}
-
-// awaitsExpired reports whether a page has returned after its time in the trash, without a commit that a removal keeps.
-func (s *story) awaitsExpired(page commit.ID) bool {
-	entry, _, _ := s.people[0].acme().Index().Get(s.ctx, "kept", page.String())
-	kept, _ := entry.(map[string]any)
-	for key := range kept {
-		c, _ := cid.Decode(key)
-		id, _ := commit.IDOf(c) // zero for the key of a device
-		has := func(who int) bool {
-			d, err := s.people[who].Lookup(page)
-			if err != nil {
-				return false
-			}
-			stored, _ := d.Has(s.ctx, id)
-			return stored
-		}
-		if id != (commit.ID{}) && !slices.ContainsFunc(s.members(), has) {
-			return s.mayBeLost(page)
-		}
-	}
-	return false
 }
 
 // checkCopies fails if a person has dropped a page too early.

@@ -1,13 +1,16 @@
 package replica_test
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,6 +45,8 @@ type story struct {
 	notes    []*note
 	changes  []*roleChange
 	horizons []horizon
+	lastEdit commit.ID
+	givenUp  givenUp
 	life
 	trace []string
 }
@@ -60,6 +65,11 @@ type note struct {
 	key    string
 	author int
 	judged bool // a removal or demotion of its author has followed, or a horizon excludes it
+
+	commit   commit.ID
+	accepted []int // the writers that have shown it
+	isKept   bool  // the keeper has had it, unaware of any such change
+	isBarred bool  // everybody else knew that its author was removed, and nobody has invited it since
 }
 
 // roleChange is a removal or demotion.
@@ -67,7 +77,23 @@ type roleChange struct {
 	commit     commit.ID
 	target     int
 	concurrent bool    // with another of the same target
-	promised   []*note // that an online member had, in a page that the call has not named
+	promised   []*note // that the remover had, or an online device that repeats nothing and was not given up
+}
+
+// givenUp is a log that notes the documents of which a removal has not fetched an online device's version.
+type givenUp struct{ docs sync.Map }
+
+func (g *givenUp) Enabled(_ context.Context, l slog.Level) bool { return l == slog.LevelWarn }
+func (g *givenUp) WithAttrs([]slog.Attr) slog.Handler           { return g }
+func (g *givenUp) WithGroup(string) slog.Handler                { return g }
+
+func (g *givenUp) Handle(_ context.Context, r slog.Record) error {
+	for a := range r.Attrs {
+		if a.Key == "doc" && strings.Contains(r.Message, "goes on without") {
+			g.docs.Store(a.Value.Any(), true)
+		}
+	}
+	return nil
 }
 
 func TestWorkspaceHistories(t *testing.T) {
@@ -96,6 +122,7 @@ func TestWorkspaceHistories(t *testing.T) {
 						s.ownNewPages()
 					}
 					s.step()
+					s.noteAccepted()
 					s.live()
 				}
 				s.heal()
@@ -229,7 +256,7 @@ func (s *story) create(who int) {
 func (s *story) put(who int, page commit.ID, edit func(*crdt.Tx)) bool {
 	d, err := s.people[who].Lookup(page)
 	if err == nil {
-		_, err = d.Update(s.ctx, func(tx *crdt.Tx) error { edit(tx); return nil })
+		s.lastEdit, err = d.Update(s.ctx, func(tx *crdt.Tx) error { edit(tx); return nil })
 	}
 	return s.done(err)
 }
@@ -249,6 +276,8 @@ func (s *story) writeIn(who int, page commit.ID, size int) {
 	if s.put(who, n.page, edit) {
 		s.log("%d writes %s of %d bytes in page%d", who, n.key, len(text), slices.Index(s.pages, n.page))
 		n.judged = s.missesHorizon(who, n.page)
+		n.commit = s.lastEdit
+		n.isBarred = s.isShunned(who)
 		s.notes = append(s.notes, n)
 	}
 }
@@ -325,6 +354,9 @@ func (s *story) compact(who int) {
 
 func (s *story) invite(by, target int) {
 	s.log("%d makes %d a writer", by, target)
+	for _, n := range s.notes {
+		n.isBarred = n.isBarred && n.author != target
+	}
 	s.done(failure(s.people[by].acme().Index().InviteCard(s.ctx, s.people[target].Card(), commit.Write)))
 }
 
@@ -342,14 +374,44 @@ func (s *story) shows(who int, n *note) bool {
 	return ok
 }
 
-// reachable returns the notes of a target that the remover has, or that a member who is online with it has, by holder.
+// isShunned reports whether all other devices know that a person is no member.
+func (s *story) isShunned(who int) bool {
+	return !slices.ContainsFunc(s.devices(), func(p *person) bool {
+		index, err := p.Lookup(s.people[0].acme().Index().ID())
+		return p != s.people[who] && (err != nil || must.Get(index.Role(s.ctx, s.people[who].Author())) > commit.None)
+	})
+}
+
+// noteAccepted records which writers show each note, and whether the keeper has it as a valid one.
+func (s *story) noteAccepted() {
+	synctest.Wait()
+	for _, n := range s.notes {
+		for who := range s.people {
+			if s.role(who, who) >= commit.Write && !slices.Contains(n.accepted, who) && s.shows(who, n) {
+				n.accepted = append(n.accepted, who)
+			}
+		}
+		if s.keeper == nil {
+			continue
+		}
+		if d, err := s.keeper.Lookup(n.page); err == nil {
+			has, _ := d.Has(s.ctx, n.commit) // it may have just been dropped
+			role, _ := d.Role(s.ctx, s.people[n.author].Author())
+			n.isKept = n.isKept || (has && role >= commit.Write)
+		}
+	}
+}
+
+// reachable returns the notes of a target that the remover has, or that a reader or the target has who is online with it,
+// by holder.
 func (s *story) reachable(by, target int) map[int][]*note {
 	synctest.Wait()
 	notes := make(map[int][]*note)
 	for who, p := range s.people {
 		isMember := min(s.role(0, who), s.role(1, who), s.role(who, who)) > commit.None
 		_, removed := p.acme().Index().Removed()
-		isReached := isMember && !removed && p.Online() && s.people[by].Online()
+		repeats := who != target && s.role(by, who) >= commit.Write
+		isReached := isMember && !repeats && !removed && p.Online() && s.people[by].Online()
 		for _, n := range s.notes {
 			if (who == by || isReached) && n.author == target && !n.judged && s.shows(who, n) {
 				notes[who] = append(notes[who], n)
@@ -369,6 +431,7 @@ func (s *story) revoke(by, target int) {
 	index := s.people[by].acme().Index()
 	s.log("%d gives %d the role %s", by, target, role)
 
+	s.givenUp.docs.Clear()
 	var err error
 	x.commit, err = index.SetRole(s.ctx, s.people[target].Author(), role)
 	if x.commit == (commit.ID{}) {
@@ -382,16 +445,10 @@ func (s *story) revoke(by, target int) {
 			continue
 		}
 		for _, n := range notes {
-			if !slices.Contains(x.promised, n) {
+			if _, isLogged := s.givenUp.docs.Load(n.page); !slices.Contains(x.promised, n) && (holder == by || !isLogged) {
 				x.promised = append(x.promised, n)
 			}
 		}
-	}
-	if err != nil { // the change is made, and the error names pages
-		s.log("%v", err)
-		x.promised = slices.DeleteFunc(x.promised, func(n *note) bool {
-			return strings.Contains(err.Error(), s.names[n.page]) || strings.Contains(err.Error(), n.page.String())
-		})
 	}
 
 	for _, n := range s.notes {
@@ -419,8 +476,7 @@ func (s *story) members() (list []int) {
 	return list
 }
 
-// heal brings everybody online, and takes the manual's steps until nothing is pending. No device is lost, so only
-// edits that have expired in the trash call for force.
+// heal brings everybody online, and takes the manual's steps until nothing is pending.
 func (s *story) heal() {
 	s.log("all are back")
 	for _, p := range s.people {
@@ -429,7 +485,8 @@ func (s *story) heal() {
 	}
 	for range 8 {
 		time.Sleep(15 * time.Second)
-		s.giveUpExpired(must.Get(s.people[0].acme().Settle(s.ctx, s.settleOptions())))
+		must.Get(s.people[0].acme().Settle(s.ctx, s.settleOptions()))
+		s.discardSpared()
 		time.Sleep(5 * time.Second)
 
 		complete := true
@@ -459,10 +516,6 @@ func (s *story) remedy(who int, d replica.PendingDoc) {
 	case replica.NeedCopy:
 		s.done(p.Forget(s.ctx, d.ID.String()))
 		s.forgotten[copyOfPage{who, d.ID}] = true
-	case "work":
-		for _, x := range s.changes {
-			s.invite(who, x.target)
-		}
 	}
 }
 
@@ -485,6 +538,23 @@ func (s *story) agree() bool {
 
 // check returns the number of edits that had to stay.
 func (s *story) check() (promised int) {
+	hasLostRole := func(who int) bool {
+		return slices.ContainsFunc(s.changes, func(x *roleChange) bool { return x.target == who })
+	}
+	for _, n := range s.notes {
+		remaining := slices.DeleteFunc(slices.Clone(n.accepted), hasLostRole)
+		mustStay := (len(remaining) > 0 || n.isKept) && !s.mayBeLost(n.page)
+		if mustStay && hasLostRole(n.author) {
+			promised++
+		}
+		if mustStay && !s.shows(0, n) {
+			s.t.Errorf("%s is lost, although the writers %v had accepted it; the keeper had it: %t", n.key, remaining, n.isKept)
+		}
+		if n.isBarred && s.role(0, n.author) == commit.None && s.shows(0, n) {
+			s.t.Errorf("%s is shown, although everybody knew of its author's removal", n.key)
+		}
+	}
+
 	for _, x := range s.changes {
 		if x.concurrent {
 			continue

@@ -18,47 +18,40 @@ func (p *person) stopped(n byte) *person {
 }
 
 func TestWorkspaceSettlesTheCompactedPageOfADemotedCreator(t *testing.T) {
-	for _, oldEntry := range []bool{false, true} {
-		inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
-			notes := o.bob.add("notes").ID().String()
-			settle()
-			index := o.ann.acme().Index()
-			must.Get(index.SetRole(o.ctx, o.bob.Author(), commit.Read))
-			if oldEntry { // release 0.5.0 enters no generation
-				last, _, _ := index.Get(o.ctx, "kept", notes, o.bob.Author().String())
-				o.ann.forge(func(tx *crdt.Tx) { tx.Map("kept").Map(notes).Remove(last.(string)) })
-			}
-			fillPrivate(t, o.ann.open(notes))
-			settle()
-			o.compactAll(o.ann.open(notes))
-			offline(o.bob, o.cem)
+	inOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
+		notes := o.bob.add("notes").ID().String()
+		settle()
+		index := o.ann.acme().Index()
+		must.Get(index.SetRole(o.ctx, o.bob.Author(), commit.Read))
+		fillPrivate(t, o.ann.open(notes))
+		settle()
+		o.compactAll(o.ann.open(notes))
+		offline(o.bob, o.cem)
 
-			dan := o.person(4, replica.Options{})
-			o.admit(dan, commit.Manage)
-			must.Get(index.SetRole(o.ctx, dan.Author(), commit.Owner))
-			settle()
-			dan.open("acme/notes")
-			owner := dan // who has never had Bob's commit
-			if oldEntry {
-				owner = o.ann
-			}
-			must.Get(owner.acme().Settle(o.ctx, replica.SettleOptions{Key: &o.key}))
-			owner.hasPending("")
-		})
-	}
+		dan := o.person(4, replica.Options{}) // who has never had Bob's commit
+		o.admit(dan, commit.Manage)
+		must.Get(index.SetRole(o.ctx, dan.Author(), commit.Owner))
+		settle()
+		dan.open("acme/notes")
+		must.Get(dan.acme().Settle(o.ctx, replica.SettleOptions{Key: &o.key}))
+		dan.hasPending("")
+	})
 }
 
-func TestWorkspaceWaitsForKeptWorkAfterTheHorizon(t *testing.T) {
+func TestRevocationOfACompactedOldCopyKeepsWork(t *testing.T) {
 	inOffice(t, commit.Write, commit.Manage, func(t *testing.T, o *office) {
 		fillPrivate(t, o.ann.open("acme/plan"))
 		settle()
 		o.compactAll(o.ann.open("acme/plan"), o.cem.open("acme/plan"))
 		offline(o.cem)
-		edit(t, o.bob.open("acme/plan"), set("v", 2))
+		o.bob.work(10, "acme/plan")
 		o.ann.dismiss(o.bob, nil)
 		o.ann.carry("acme", o.cem)
 		settle()
-		o.cem.hasPending("plan:manager ")
+		o.cem.hasPending("")
+		o.cem.SetOnline(true)
+		o.cem.hasWork("acme/plan")
+		o.ann.hasLateWork("") // she had seen it
 	})
 }
 

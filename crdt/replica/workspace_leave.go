@@ -103,7 +103,7 @@ func (w *Workspace) offerBriefly(ctx context.Context, l *workspace.Listing, docs
 }
 
 // TakeOver makes this member an owner by the recovery key, and removes another owner with all devices, as
-// [Workspace.Remove] does with that key. Unlike a recovery, it waits for that owner's edits and takes no device for lost.
+// [Workspace.Remove] does with that key. Unlike a recovery, it fetches that owner's edits and takes no device for lost.
 // It runs on the heir's device, since a removed one can deliver nothing.
 //
 // After an error this device may be a second owner: repeat the call. The former owner must destroy all copies of the key,

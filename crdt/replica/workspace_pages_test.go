@@ -223,40 +223,6 @@ func TestPageWhoseSupplierIsLostIsUnreachable(t *testing.T) {
 	})
 }
 
-func TestUnfetchedWorkStaysPending(t *testing.T) {
-	for name, remedy := range map[string]func(*office){
-		"force": func(o *office) { must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{Force: true})) },
-		"the role again": func(o *office) {
-			must.Get(o.ann.acme().Index().InviteCard(o.ctx, o.bob.Card(), commit.Write))
-			must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{}))
-			o.ann.dismiss(o.bob, nil)
-			o.ann.hasWork("acme/plan")
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
-				o.pages(1)
-				o.holiday(o.bob, 1000, "acme/plan")
-				o.bob.quit()
-				o.cem.nic.Crash()
-				o.ann.SetOnline(true)
-				o.ann.dismiss(o.bob, nil)
-				o.ann = o.restored(1, o.ann)
-				must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{}))
-				o.ann.hasPending("acme:work p0:work plan:work ")
-
-				// Cem's return shows that only one page has lost anything.
-				o.connect(o.person(3, replica.Options{Store: o.cem.quit()}), o.ann)
-				must.Get(o.ann.acme().Settle(o.ctx, replica.SettleOptions{}))
-				o.ann.hasPending("plan:work ")
-
-				remedy(o)
-				o.ann.hasPending("")
-			})
-		})
-	}
-}
-
 func allocations(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -265,30 +231,24 @@ func allocations(f func()) uint64 {
 	return after.Mallocs - before.Mallocs
 }
 
-func TestSecondDemotionKeepsOrNamesRestoredWork(t *testing.T) {
+func TestSecondDemotionKeepsRestoredWork(t *testing.T) {
 	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
-		o.cem.add("held")
-		settle()
 		offline(o.bob)
-		o.ann.dismiss(o.cem, nil)
 		index := o.ann.acme().Index()
 		must.Get(index.SetRole(o.ctx, o.bob.Author(), commit.Read))
-		o.bob.work(10, "acme/plan", "acme/held")
+		o.bob.work(10, "acme/plan")
 		o.bob.SetOnline(true)
 		settle()
 
 		offline(o.ann)
 		must.Get(index.SetRole(o.ctx, o.bob.Author(), commit.Write))
-		_, err := index.SetRole(o.ctx, o.bob.Author(), commit.Read)
-		if e, ok := errors.AsType[*replica.UnfetchedError](err); !ok || len(e.Docs) != 1 || e.Docs[0].Name != "held" {
-			t.Errorf("the demotion does not name the held page: %v", err)
-		}
+		must.Get(index.SetRole(o.ctx, o.bob.Author(), commit.Read))
 		o.ann.hasWork("acme/plan")
 	})
 }
 
 // Cem has the demotion in the index, but not the page with the work that it has kept.
-func TestRemovalWaitsForTheWorkThatADemotionHasKept(t *testing.T) {
+func TestRemovalOnAnOldCopyKeepsTheWorkOfADemotion(t *testing.T) {
 	inOffice(t, commit.Write, commit.Manage, func(t *testing.T, o *office) {
 		offline(o.cem)
 		o.bob.work(10, "acme/plan")
@@ -296,7 +256,7 @@ func TestRemovalWaitsForTheWorkThatADemotionHasKept(t *testing.T) {
 		o.ann.carry("acme", o.cem)
 
 		o.cem.dismiss(o.bob, nil)
-		o.cem.hasPending("plan:manager ")
+		o.cem.hasPending("")
 		o.cem.SetOnline(true)
 		settle()
 		o.cem.hasPending("")

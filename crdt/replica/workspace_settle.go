@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 
@@ -21,11 +22,10 @@ type Need string
 const (
 	NeedFetch   Need = "fetch"                     // the document is not on this device in full, or is damaged
 	NeedIndex        = Need(workspace.NeedIndex)   // this device lacks a change of members that the document has
-	NeedManager      = Need(workspace.NeedManager) // a manager must amend it, and have the removed member's last edits
+	NeedManager      = Need(workspace.NeedManager) // a manager must amend it
 	NeedOwner        = Need(workspace.NeedOwner)   // the same for an owner
 	NeedKey          = Need(workspace.NeedKey)     // a removed or demoted member owns it: see SettleOptions.Key
 	NeedCopy    Need = "copy"                      // its entry is void, and this device may not list it: fork it, and forget it
-	NeedWork    Need = "work"                      // it was among Removal.Unfetched on this device, so edits may be void
 )
 
 // PendingDoc is a document whose members may differ from those of its workspace.
@@ -51,9 +51,8 @@ type SettleOptions struct {
 	// Key, if not nil, is the workspace's recovery key. It takes documents from their removed or demoted creators, and
 	// is not stored. Only an owner can use it.
 	Key *RecoveryKey
-	// Force gives up on commits that will never arrive. It voids those edits of a removed member that only the remover
-	// has. With Key it also ends [NeedIndex], and then undoes any removal that this device has not heard of.
-	// It ends [NeedWork], and takes the part of a document that has arrived for the whole.
+	// Force gives up on commits that will never arrive. It takes the part of a document that has arrived for the whole.
+	// With Key it also ends [NeedIndex], and then undoes any removal that this device has not heard of.
 	Force bool
 }
 
@@ -69,11 +68,15 @@ func (w *Workspace) Settle(ctx context.Context, o SettleOptions) ([]PendingDoc, 
 type WorkspaceRemoveOptions struct {
 	Device bool         // as in RemoveOptions
 	Key    *RecoveryKey // as in SettleOptions
+	// Cut discards work, as in RemoveOptions. Its commits may be of the index and of any documents. A document with none of
+	// them keeps what the member's first removal had seen of it, so [Removal.Commit] alone discards just the late work.
+	Cut []commit.ID
 }
 
 // Remove is [Doc.Remove] for the index and all documents. It returns [Workspace.Pending] too: those documents take no
 // edits on a device that knows of the removal. Once the index has the removal, an error or a crash does not undo it, and
-// Run, Settle or another Remove completes it. The documents of [Removal.Unfetched] are added with [NeedWork].
+// Run, Settle or another Remove completes it. Only another Remove completes a cut, which reaches the documents that are
+// here. Those that the member has owned are added with [NeedKey] if the key is missing.
 //
 // With the recovery key, an owner can remove another owner.
 func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions) (Removal, []PendingDoc, error) {
@@ -82,17 +85,30 @@ func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRe
 
 // removeIf is Remove with a condition, which it checks after the wait for the member's work. Nil is none.
 func (w *Workspace) removeIf(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions, check func() error) (removal Removal, _ []PendingDoc, err error) {
+	var uncut []spaces.Entry
 	err = w.inner.Call(ctx, "remove a member from", func(ctx context.Context, _ *workspace.Listing) (err error) {
-		if err := w.inner.CheckKey(signerOf(o.Key)); err != nil {
+		key := signerOf(o.Key)
+		if err := w.inner.CheckKey(key); err != nil {
 			return err
 		}
-		removal, err = w.removeFromIndex(ctx, who, o, check)
+		cut, indexCut, err := cutIn(ctx, w.inner, who, RemoveOptions{Device: o.Device, Cut: o.Cut})
+		if err != nil {
+			return err
+		}
+
+		removal, err = w.removeFromIndex(ctx, departure.Plan{Who: who, OneDevice: o.Device, Cut: indexCut, HasKey: key != nil}, key, check)
 		if err != nil && !errors.Is(err, membership.ErrRemovedBefore) {
 			return err
 		}
-		if err := w.inner.TendAll(ctx, spaces.SettleOptions{Key: signerOf(o.Key)}); err != nil {
+		if err := w.inner.TendAll(ctx, spaces.SettleOptions{Key: key}); err != nil {
 			return fmt.Errorf("the removal has not reached all documents; settle the workspace: %w", err)
 		}
+		if cut != nil {
+			if uncut, err = w.inner.CutAll(ctx, cut, who, o.Device, key); err != nil {
+				return fmt.Errorf("the cut has not reached all documents; repeat the removal: %w", err)
+			}
+		}
+
 		for _, d := range w.inner.Entered() {
 			removal.Missing = append(removal.Missing, w.index.replica.departures.Orphans(ctx, d, w.inner.Team().Members)...)
 		}
@@ -101,46 +117,43 @@ func (w *Workspace) removeIf(ctx context.Context, who commit.Author, o Workspace
 	if err != nil {
 		return removal, nil, err
 	}
-	pending, err := exportPending(w.inner.PendingWith(ctx, convert(removal.Unfetched, entryOf), spaces.NeedWork))
+	pending, err := exportPending(w.inner.PendingWith(ctx, uncut, spaces.NeedKey))
 	return removal, pending, err
 }
 
-func (w *Workspace) removeFromIndex(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions, check func() error) (Removal, error) {
-	x := departure.Plan{Who: who, OneDevice: o.Device, HasKey: o.Key != nil}
-	short, err := w.index.prepareDeparture(ctx, x)
+// cutIn sorts the commits of a removal's cut by document, and completes the part of the index. Both are nil without a cut.
+func cutIn(ctx context.Context, w *spaces.Workspace, who commit.Author, o RemoveOptions) (cut spaces.Cut, inIndex []commit.ID, err error) {
+	if len(o.Cut) == 0 {
+		return nil, nil, nil
+	}
+	if cut, err = w.CutOf(ctx, o.Cut); err != nil {
+		return nil, nil, err
+	}
+	inIndex, err = w.IndexCut(ctx, cut, who, o.Device)
+	return cut, inIndex, err
+}
+
+func (w *Workspace) removeFromIndex(ctx context.Context, x departure.Plan, key ed25519.PrivateKey, check func() error) (Removal, error) {
+	err := w.index.prepareDeparture(ctx, x)
 	if err == nil && check != nil {
 		err = check()
 	}
 	if err != nil {
 		return Removal{}, err
 	}
-	role, err := stored.Query(ctx, &w.index.stored, func(s *stored.State) commit.Role { return x.Leaving(s.Core).Highest() })
+	role, err := stored.Query(ctx, &w.index.stored, func(s *stored.State) commit.Role { return x.Rank(s.Core) })
 	if err != nil {
 		return Removal{}, err
 	}
 
-	var removal Removal
 	if x.HasKey && role == commit.Owner {
-		var e membership.Effect
-		e, err = w.inner.RemoveOwner(ctx, o.Key.signing(), who, o.Device)
-		removal = removalOf(e)
-	} else {
-		removal, err = w.index.remove(ctx, who, RemoveOptions{Device: o.Device})
+		e, err := w.inner.RemoveOwner(ctx, key, x.Who, x.OneDevice, x.Cut)
+		if err != nil {
+			return Removal{}, err
+		}
+		return removalOf(e), nil
 	}
-	if err != nil {
-		return Removal{}, err
-	}
-	removal.Unsynced = short.Unsynced
-	removal.Unfetched = convert(short.Unfetched, exportEntry)
-	return removal, nil
-}
-
-// checkCut refuses a cut in an index, which would leave the member's work in all documents valid.
-func (d *Doc) checkCut(ctx context.Context, o RemoveOptions) error {
-	if len(o.Cut) > 0 && d.stored.Touch(ctx) == nil && d.IsWorkspace() {
-		return fmt.Errorf("remove a member from %s: a workspace has no cut, since each document has its own history: %w", d.id, crdt.ErrVersion)
-	}
-	return nil
+	return w.index.remove(ctx, x.Who, RemoveOptions{Device: x.OneDevice, Cut: x.Cut})
 }
 
 func exportPending(list []spaces.PendingDoc, err error) ([]PendingDoc, error) {

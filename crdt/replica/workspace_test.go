@@ -231,7 +231,7 @@ func TestWorkspaceRemovalGoesOnAfterACrash(t *testing.T) {
 		halfway.carry("acme", o.cem)
 		halfway.Close()
 		settle()
-		o.cem.hasPending("plan:manager ") // it lacks Bob's edit
+		o.cem.hasPending("") // its revocation lacks Bob's edit, which Ann repeats
 
 		ann := o.person(1, replica.Options{Store: store})
 		o.cem.SetOnline(true)

@@ -296,6 +296,7 @@ func TestTrashFollowsARemoval(t *testing.T) {
 		offline(o.bob)
 		o.bob.discard("plan") // the removal does not see this
 		o.ann.dismiss(o.bob, nil)
+		moment()
 		o.bob.carry("acme", o.cem)
 		moment()
 		o.cem.lists("[plan] [notes]")
@@ -359,6 +360,7 @@ func TestPurgeNeedsAValidNoticeOfAManager(t *testing.T) {
 
 		offline(o.cem)
 		o.ann.dismiss(o.cem, nil)
+		moment()
 		o.cem.discard("plan")
 		o.expect("purge", o.cem.acme().Purge(o.ctx, "plan"), nil)
 		o.cem.carry("acme", o.bob)

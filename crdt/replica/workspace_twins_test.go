@@ -267,7 +267,8 @@ func TestTwinsOutlastACrashAndAVoidMerge(t *testing.T) {
 		o.bob.hasTwins(1)
 		o.bob.merges("b/a [b a] 2, 0 conflicts")
 
-		o.ann.dismiss(o.cem, nil)
+		cut := must.Get(o.ann.acme().Index().Heads(o.ctx)) // otherwise Bob would repeat the merge
+		must.Get(o.ann.acme().Index().Remove(o.ctx, o.cem.Author(), replica.RemoveOptions{Cut: cut}))
 		online(o.ann, o.bob)
 		o.ann.hasTwins(1)
 		o.ann.merges("b/a [b a] 2, 0 conflicts")

@@ -49,7 +49,10 @@ func (r *Roster) View(s Set) *View {
 }
 
 // evaluate applies the rules to a set of amendments, one role at a time from the top.
-func (r *Roster) evaluate(s Set) *View {
+func (r *Roster) evaluate(s Set) *View { return r.evaluateWith(s, s) }
+
+// evaluateWith is evaluate as if only some of the amendments had their revocations.
+func (r *Roster) evaluateWith(s, revoking Set) *View {
 	v := &View{roster: r, set: s, power: make([]commit.Role, len(r.entries)), grants: make(map[commit.Author][]*grant)}
 	var members []int
 	revocations := make(map[target][]int)
@@ -58,7 +61,7 @@ func (r *Roster) evaluate(s Set) *View {
 			continue
 		}
 		members = append(members, i)
-		if e.Revocation != nil {
+		if e.Revocation != nil && revoking.Has(i) {
 			t := target{e.Revocation.Device, e.Revocation.Person}
 			revocations[t] = append(revocations[t], i)
 		}
@@ -117,6 +120,50 @@ func (v *View) Keeps(author commit.Author, inCut func(revocation int) bool) bool
 	return slices.ContainsFunc(v.grants[author], func(g *grant) bool {
 		return g.Role >= commit.Write && !slices.ContainsFunc(g.ends, func(r int) bool { return !inCut(r) })
 	})
+}
+
+// Vouches reports whether a keeper's repeat counts: the keeper has a grant among the repeat's ancestors, and all
+// revocations that end this grant keep the repeat.
+func (v *View) Vouches(keeper commit.Author, ancestors Set, inCut func(revocation int) bool) bool {
+	return slices.ContainsFunc(v.grants[keeper], func(g *grant) bool {
+		return g.Keeper && ancestors.Has(g.in) && !slices.ContainsFunc(g.ends, func(r int) bool { return !inCut(r) })
+	})
+}
+
+// CutsOnly returns the view in which the only revocations are those that end a grant here, and have an explicit cut. The
+// edits that are void even there were discarded on purpose, and cannot be repeated.
+func (v *View) CutsOnly() *View {
+	var cuts Set
+	for i, e := range v.roster.entries {
+		if v.effective.Has(i) && len(e.Revocation.Cut) > 0 {
+			cuts = cuts.With(i)
+		}
+	}
+	return v.roster.evaluateWith(v.set, cuts)
+}
+
+// Departures returns the revocations without a cut by which a device has lost the right to write: the first ones since
+// its last grant of that right.
+func (v *View) Departures(device commit.Author) (ids []commit.ID) {
+	entries := v.roster.entries
+	writes := slices.DeleteFunc(slices.Clone(v.grants[device]), func(g *grant) bool { return g.Role < commit.Write })
+	var ends []int
+	for _, g := range writes {
+		for _, r := range g.ends {
+			isOutdated := func(later *grant) bool { return entries[later.in].past.Has(r) }
+			if len(entries[r].Revocation.Cut) == 0 && !slices.ContainsFunc(writes, isOutdated) && !slices.Contains(ends, r) {
+				ends = append(ends, r)
+			}
+		}
+	}
+
+	for _, r := range ends {
+		if !slices.ContainsFunc(ends, func(other int) bool { return other != r && entries[r].past.Has(other) }) {
+			ids = append(ids, entries[r].ID)
+		}
+	}
+	slices.SortFunc(ids, commit.ID.Compare)
+	return ids
 }
 
 // CutOff reports whether a revocation with an explicit cut has ended or voided a device's grants of write or more. By

@@ -13,11 +13,12 @@ import (
 
 // Entry is a commit in the log.
 type Entry struct {
-	ID     commit.ID
-	Commit *commit.Commit
-	Void   bool
-	Locked bool
-	Deltas []state.Delta // only Log sets them
+	ID       commit.ID
+	Commit   *commit.Commit
+	Void     bool
+	Repeated bool
+	Locked   bool
+	Deltas   []state.Delta // only Log sets them
 }
 
 // Commits yields the commits after a version, in an order on which all replicas agree. An error ends them.
@@ -83,7 +84,8 @@ func (d *Doc) entry(n int) (Entry, history.Received, error) {
 	if err != nil {
 		return Entry{}, c, fmt.Errorf("log of %s: %w", d.ID, err)
 	}
-	return Entry{ID: c.ID, Commit: c.Commit, Void: d.IsVoid(n), Locked: d.Rules.IsLocked(n)}, c, nil
+	repeated := d.Rules.IsRepeated(n)
+	return Entry{ID: c.ID, Commit: c.Commit, Void: repeated || d.IsVoid(n), Repeated: repeated, Locked: d.Rules.IsLocked(n)}, c, nil
 }
 
 // VoidEdit returns the author's latest edit among some commits and their ancestors that a removal or demotion has

@@ -19,6 +19,8 @@ type Editor struct {
 	open    *opened  // the commit that edits go into, or nil
 	backlog *backlog // the edits that need more commits than the open one, or nil
 
+	repeats []*commit.Control // that wait for Seal
+
 	reserved []string // see Reserve
 }
 
@@ -171,7 +173,7 @@ func (e *Editor) index(p *Path) int {
 func (e *Editor) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, history.Head, error) {
 	o := e.open
 	if o == nil {
-		return block.Block{}, history.Head{}, nil
+		return e.sealRepeat(key, wall)
 	}
 	c := core.Unsealed{Number: o.number, Parents: o.parents, Ops: o.writer.Bytes(), Document: o.others, Blobs: o.blobs.Sorted(), Reverts: o.reverts}
 	b, head, err := e.doc.Seal(key, wall, c)

@@ -39,8 +39,11 @@ func Edits(doc Doc, id commit.ID) (bool, error) {
 	return !hidden, err
 }
 
-// Void returns the commits that are void now.
+// Void returns the commits that are void now, and not repeated.
 func Void(doc Doc) []commit.ID {
 	d := doc.inner()
 	return d.History.Named(d.Rules.Void(d.History.Graph.Heads()))
 }
+
+// HasRepeats reports whether any commit since the last compaction repeats void edits.
+func HasRepeats(d Doc) bool { return d.inner().Rules.HasRepeats() }

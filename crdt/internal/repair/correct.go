@@ -107,8 +107,10 @@ func (c *correction) repairs(prefix string, of *changeset) []*changeset {
 // withdrawn reports whether a correction has taken back a migration's additions to the object.
 func (c *correction) withdrawn(m *changeset) bool { return len(c.repairs(marker.Correction, m)) > 0 }
 
+// saw reports whether commit n follows a changeset. One that was void for n and has its effect by now, as after a repeat,
+// counts as concurrent.
 func (d *Doc) saw(n int, s *changeset) bool {
-	return d.Graph.Contains([]int{n}, s.first())
+	return d.Graph.Contains([]int{n}, s.first()) && (s.void || !d.IsVoid([]int{n}, s.first()))
 }
 
 func (d *Doc) concurrent(a, b *changeset) bool {

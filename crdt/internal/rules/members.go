@@ -27,13 +27,6 @@ type LostMembers struct {
 	Invited  []authority.Member
 }
 
-// LostEdits are the edits that only recoveries make void.
-type LostEdits struct {
-	Pending []int // ascending
-	Copied  []int
-	Copies  []int // the commits that have applied the copied ones again
-}
-
 // Manages reports whether a role is that of a manager or an owner. The recovery key is offline, so it takes no part in
 // a document's upkeep.
 func Manages(r commit.Role) bool { return r == commit.Manage || r == commit.Owner }

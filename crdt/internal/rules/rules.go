@@ -37,6 +37,7 @@ type Rules interface {
 
 	Roles
 	Validity
+	Repeats
 	Visibility
 	Admission
 	Editing
@@ -62,6 +63,7 @@ type Roles interface {
 }
 
 // Validity tells which commits are void. They have no effect but keep their place, as others may have built on them.
+// A void edit that is repeated has its effect, so these methods leave it out.
 type Validity interface {
 	sequence.Judge
 	// IsVoid reports whether commit n is void in a version.
@@ -70,6 +72,26 @@ type Validity interface {
 	// ascending.
 	VoidGiven(n int) []int
 }
+
+// Repeats keeps the work that a revocation has voided, though a remaining member had accepted it. All lists ascend.
+type Repeats interface {
+	// HasRepeats reports whether the history has any repeat.
+	HasRepeats() bool
+	// IsRepeated reports whether commit n is a void edit that has its effect now.
+	IsRepeated(n int) bool
+	// Repeaters returns the devices whose repeats of an author's edits count.
+	Repeaters(of commit.Author) []commit.Author
+	// Accepted returns the edits that had their effect in an earlier version and have lost it, if this replica may
+	// repeat them.
+	Accepted(before []int) []int
+	// LostEdits returns the edits that recoveries have voided, and that nobody has repeated. Only an owner gets any.
+	LostEdits(read Reading) ([]int, error)
+	// DraftRepeats returns the commits that repeat some void edits.
+	DraftRepeats(edits []int, read Reading) ([]*commit.Control, error)
+}
+
+// Reading returns the operations of a commit.
+type Reading func(n int) (*commit.Ops, error)
 
 // Visibility tells which commits this replica can read. The others are locked: they, or an ancestor, lack a key.
 type Visibility interface {
@@ -152,8 +174,6 @@ type Amendments interface {
 	RemovalProof(commit.Author) []block.Block
 	// LostMembers returns the changes of membership that recoveries have voided. Only an owner gets any.
 	LostMembers() LostMembers
-	// LostEdits does the same for edits. read returns the operations of a commit.
-	LostEdits(read func(n int) (*commit.Ops, error)) (LostEdits, error)
 }
 
 // Storage covers horizons, compacted history and snapshots.

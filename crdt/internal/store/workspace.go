@@ -12,7 +12,7 @@ import (
 const (
 	workspacesPrefix = "/crdt/workspaces" // /<doc>: empty; the document is the index of a workspace
 	arrivingPrefix   = "/crdt/arriving"   // /<doc>: empty; its first fetch has not ended
-	unfetchedPrefix  = "/crdt/unfetched"  // /<index>/<doc>/<device>: see Unfetched
+	unfetchedPrefix  = "/crdt/unfetched"  // /<index>/…: records of release 0.6.0, which are only erased
 )
 
 // SetWorkspace records that a document is the index of a workspace. Its first commit says so too, so the record only

@@ -28,7 +28,7 @@ func (r *reverting) moveBack(tx *edit.Tx, p *edit.Path, now *state.Object, value
 		return false
 	case is.To.Parent == was.To.Parent:
 		return slices.Equal(is.To.Digits, was.To.Digits)
-	case r.transition == nil || len(r.transition.to.revived) > 0 || r.wasSkipped(now.Parent, was.To.Parent): // a correction or a copy is not ours
+	case r.transition == nil || r.wasSkipped(now.Parent, was.To.Parent): // a correction is not ours
 		return false
 	}
 	clock := max(is.Clock, uint64(h.Gens[h.MainParent(r.Version)])<<undoClockShift) + 1

@@ -29,7 +29,7 @@ func (u *Undoer) newReverting(first int, targets []int, t *transition) *revertin
 	r.inPlace = make(map[*state.Object]bool)
 	if t != nil {
 		r.Align = r.align
-		r.crossesHorizon = targets[0] <= u.doc.Rules.Named() || len(t.to.revived) > 0
+		r.crossesHorizon = targets[0] <= u.doc.Rules.Named()
 		r.leftOut = t.from.skipped
 	}
 	return r

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/p2pnode/p2pnode/crdt/internal/history"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 )
 
@@ -17,7 +16,6 @@ import (
 type supposition struct {
 	rules   rules.Rules
 	skipped []int // commits without effect in the end, ascending
-	revived []int // void commits with an effect in the end, ascending
 }
 
 func (s *supposition) Before(a, b int) bool { return s.rules.Before(a, b) }
@@ -31,7 +29,7 @@ func (s *supposition) Void(version []int) []int {
 	if !slices.Equal(version, s.rules.History().Graph.Heads()) && !slices.Equal(version, s.rules.Tips()) {
 		return void
 	}
-	void = slices.DeleteFunc(append(void, s.skipped...), func(n int) bool { return history.Has(s.revived, n) })
+	void = append(void, s.skipped...)
 	slices.Sort(void)
 	return slices.Compact(void)
 }

@@ -72,10 +72,11 @@ func (p *Rules) addJudging(received history.Received, parents []int, control *co
 	h := p.history
 	c := received.Commit
 
-	// Only an amendment or a cancelled horizon can change which earlier commits are void, so only then is the list
-	// taken for a comparison.
+	// Only an amendment, a repeat or a cancelled horizon can change which earlier commits have an effect, so only then is
+	// the list taken for a comparison.
 	var voidBefore []int
-	judges := len(parents) > 0 && (control.Amendment != nil || parents[0] < p.Floor()) // the latter cancels a horizon
+	repeats := control.Repeat != nil || p.awaited[received.ID]
+	judges := len(parents) > 0 && (control.Amendment != nil || repeats || parents[0] < p.Floor()) // the last cancels a horizon
 	if judges {
 		voidBefore = p.Void(h.Graph.Heads())
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // The rules of horizons are those of horizon.Ballot. A horizon changes no role. Its only effect is that commits which
-// were void as of it stay void, even if their author is invited again.
+// were void as of it stay void, even if their author is invited again or they are repeated.
 
 // motion is the subject of a vote.
 type motion struct {
@@ -122,6 +122,11 @@ func (p *Rules) openBallot(at int, m motion) *ballot {
 	for i := range p.amendments {
 		if !before.Has(i) {
 			p.judgeAmendment(z, i)
+		}
+	}
+	for _, r := range p.repeats {
+		if !p.history.Graph.Contains([]int{at}, r.commit) {
+			p.judgeRepeat(z, r)
 		}
 	}
 	p.ballots = append(p.ballots, z)

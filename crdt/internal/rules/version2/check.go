@@ -17,6 +17,8 @@ func (p *Rules) checkControl(doc commit.ID, c *commit.Commit, control *commit.Co
 	switch {
 	case len(parents) == 0 && control.Amendment == nil:
 		return fmt.Errorf("the first commit names no owner: %w", history.ErrInvalid)
+	case control.Repeat != nil:
+		return p.checkRepeat(c.Author, control.Repeat, parents)
 	case len(parents) > 0 && before.Role(c.Author) < commit.Write:
 		return fmt.Errorf("author %s lacks the write role: %w", c.Author, rules.ErrRole)
 	case c.Envelope.IsEdit() && !slices.ContainsFunc(p.epochs[c.Envelope.Epoch], func(n int) bool { return p.history.Graph.Contains(parents, n) }):

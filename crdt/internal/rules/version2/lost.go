@@ -7,12 +7,16 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
+	"github.com/p2pnode/p2pnode/crdt/internal/horizon"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 )
 
-// A recovery voids the lost device's commits that it has not seen. Only a new grant could make them valid, and a keeper
-// could forward that grant without the next removal, so that writers send the device their keys. An owner therefore
-// copies the edits. The copy names the latest originals by commit.OpUndo, which has no effect on another author's commits.
+// A recovery voids the lost device's commits that it has not seen. The writers and keepers that had accepted them repeat
+// the edits, and an owner can repeat the others. A new grant would be unsafe: a keeper could forward it without the next
+// removal, so that writers send the device their keys.
+//
+// Up to release 0.6.0 an owner copied those edits instead. A copy names the latest originals by commit.OpUndo, which has
+// no effect on another author's commits. A repeat leaves those originals out.
 
 func (p *Rules) LostMembers() (w rules.LostMembers) {
 	for _, r := range p.recoveries() {
@@ -103,49 +107,62 @@ func (p *Rules) revokedBeyond(s authority.Set, card commit.Card) bool {
 	return false
 }
 
-func (p *Rules) LostEdits(read func(n int) (*commit.Ops, error)) (e rules.LostEdits, _ error) {
+func (p *Rules) LostEdits(read rules.Reading) (lost []int, _ error) {
+	h := p.history
 
 	// Find the void edits of lost devices. Leave out those that would be void without the recovery too, and those whose
 	// author had seen it.
 	for _, r := range p.recoveries() {
 		voidAnyway := p.voidIn(p.view(r.unaware))
-		for _, n := range p.voidIn(p.now()) {
-			if r.lost[p.history.AuthorOf(n)] && p.epochOf(n) != (commit.Digest{}) && !history.Has(voidAnyway, n) && !p.history.Graph.Contains([]int{n}, r.commit) {
-				e.Pending = append(e.Pending, n)
+		for _, n := range p.unrepeated(h.Graph.Heads()) {
+			isLost := r.lost[h.AuthorOf(n)] && p.isEdit(n) && !history.Has(voidAnyway, n)
+			if isLost && !h.Graph.Contains([]int{n}, r.commit) && !p.isCut(p.now(), n) && !p.isFinal(n) {
+				lost = append(lost, n)
 			}
 		}
 	}
-	e.Pending = slices.Compact(slices.Sorted(slices.Values(e.Pending)))
-	if len(e.Pending) == 0 {
-		return e, nil
+	if len(lost) == 0 {
+		return nil, nil
 	}
 
-	// Drop the edits that a later commit has already applied again. A copy names only its latest originals, and covers
-	// their ancestors too.
-	for n := e.Pending[0]; n < p.history.Graph.Len() && len(e.Pending) > 0; n++ {
-		originals, err := p.originalsOf(n, read)
-		if err != nil {
-			return e, fmt.Errorf("list the lost work of %s: %w", p.history.Doc, err)
-		}
-		valid := !history.Has(p.voidIn(p.now()), n)
-		if len(originals) == 0 {
-			continue
-		}
-		if !valid && !history.Has(e.Pending, n) {
-			continue
-		}
-		covered := func(c int) bool { return p.history.Graph.Contains(originals, c) }
-		if valid { // else the copy was lost in its turn, and stands for its originals
-			e.Copies = append(e.Copies, n)
-			e.Copied = append(e.Copied, slices.DeleteFunc(slices.Clone(e.Pending), func(c int) bool { return !covered(c) })...)
-		}
-		e.Pending = slices.DeleteFunc(e.Pending, covered)
-	}
-	return e, nil
+	lost = slices.Compact(slices.Sorted(slices.Values(lost)))
+	copied, err := p.copiedBeside(lost, read)
+	return slices.DeleteFunc(lost, func(n int) bool { return h.Graph.Contains(copied, n) }), err
 }
 
-// originalsOf returns the latest edits that commit n has applied again.
-func (p *Rules) originalsOf(n int, read func(n int) (*commit.Ops, error)) ([]int, error) {
+// isFinal reports whether a horizon in effect has settled the effect of commit n, so that no repeat changes it.
+func (p *Rules) isFinal(n int) bool {
+	floor := p.Floor()
+	return floor != horizon.None && p.history.Graph.Contains([]int{floor}, n)
+}
+
+// copiedBeside returns the latest originals of the copies that have their effect, or are among some edits that are about
+// to get it.
+func (p *Rules) copiedBeside(edits []int, read rules.Reading) (copied []int, _ error) {
+	h := p.history
+	first := h.Graph.Len()
+	for i, a := range p.amendments {
+		if p.roster.Entry(i).Revocation != nil && p.Role(p.roster.Entry(i).Author) == commit.Recovery {
+			first = min(first, a.commit)
+		}
+	}
+
+	void := p.Void(h.Graph.Heads())
+	for n := first + 1; n < h.Graph.Len(); n++ {
+		if history.Has(void, n) && !history.Has(edits, n) {
+			continue
+		}
+		originals, err := p.originalsOf(n, read)
+		if err != nil {
+			return nil, fmt.Errorf("list the lost work of %s: %w", h.Doc, err)
+		}
+		copied = append(copied, originals...)
+	}
+	return h.Graph.Reduce(copied), nil
+}
+
+// originalsOf returns the latest edits that commit n has copied.
+func (p *Rules) originalsOf(n int, read rules.Reading) ([]int, error) {
 	originals, known := p.originals[n]
 	if known || p.history.IDs[n] == (commit.ID{}) { // the open commit has no ID yet
 		return originals, nil

@@ -16,6 +16,9 @@ type view struct {
 	*authority.View
 	void    []int // ascending
 	scanned int   // the commits before this one are judged
+
+	cutsOnly *authority.View // nil until it is needed
+	left     remainder
 }
 
 // now returns the membership as of all commits.
@@ -69,15 +72,19 @@ func (p *Rules) Members() map[commit.Author]commit.Role {
 	return members
 }
 
-// Changes returns the amendments.
+// Changes returns the amendments and the repeats.
 func (p *Rules) Changes() (commits []int) {
 	for _, a := range p.amendments {
 		commits = append(commits, a.commit)
 	}
+	for _, r := range p.repeats {
+		commits = append(commits, r.commit)
+	}
+	slices.Sort(commits)
 	return commits
 }
 
-func (p *Rules) ChangeCount() int { return len(p.amendments) }
+func (p *Rules) ChangeCount() int { return len(p.amendments) + len(p.repeats) }
 
 // RemovalProof returns the amendments that show a former member its removal, parents first: its grants, the revocations
 // that end them, and their ancestors. They reveal nothing that follows the removal. The result is nil for a member, and

@@ -8,7 +8,8 @@
 //   - An edit whose key is missing is stored and forwarded, but locked: it has no effect yet (locked.go).
 //   - A horizon excludes no commit. Writers vote for it, and a commit that needs the earlier history cancels it
 //     (ballots.go, horizons.go, base.go).
-//   - A recovery voids the lost device's commits that it had not seen, and an owner can copy their edits (lost.go).
+//   - A revocation voids the edits that it had not seen, and those who had accepted them repeat them (repeat.go). An owner
+//     can do so for the other edits of a lost device (lost.go).
 //
 // Read package authority first, and then rules.go, void.go and admit.go.
 //
@@ -39,6 +40,9 @@ type Rules struct {
 	views      map[authority.Set]*view
 	unsettled  []causal.Span // see unsettle
 	originals  map[int][]int // caches originalsOf
+
+	repeats []repeat
+	awaited map[commit.ID]bool // the commits that a repeat has named before they arrived
 
 	keyCommits []keyCommit
 	epochs     map[commit.Digest][]int // the commits that declare each
@@ -80,6 +84,7 @@ func New(h *history.History, replica *rules.Replica) *Rules {
 		granted:   make(map[commit.Author]bool),
 		views:     make(map[authority.Set]*view),
 		originals: make(map[int][]int),
+		awaited:   make(map[commit.ID]bool),
 		epochs:    make(map[commit.Digest][]int),
 		lacks:     make(map[commit.Digest]bool),
 	}
@@ -98,6 +103,9 @@ func (p *Rules) addControl(n int, b block.Block, control *commit.Control) {
 	}
 	if len(control.Horizon) > 0 {
 		p.addVote(n, b, control.Horizon)
+	}
+	if control.Repeat != nil {
+		p.addRepeat(n, b, control.Repeat)
 	}
 	a := control.Amendment
 	if a == nil {

@@ -90,6 +90,7 @@ func (p *Rules) DraftMerge() *commit.Control { return new(commit.Control) }
 
 func (p *Rules) EncodeControl(key ed25519.PrivateKey, parents []int, wall uint64, control *commit.Control) (block.Block, error) {
 	c := p.header(parents, wall, &commit.Envelope{Control: control.Encode()})
+	c.Extended = control.Repeat != nil
 	if control.Amendment != nil {
 		commit.SignAmendment(key, p.history.Doc, c, *control.Amendment)
 	}

@@ -20,7 +20,7 @@ import (
 //	unused      0, 0, 0
 //	undos       see history.Writer
 //	base        only if there is one: 1 if its key is missing, else 0
-//	controls    how many later commits have an amendment, keys or a vote; of each: commits since the one before it, length, block
+//	controls    how many later commits have an amendment, keys, a vote or a repeat; of each: commits since the one before it, length, block
 //	epochs      runs of commits: how many commits; 0 if they are no edits, else their state and the epoch
 //	signatures  how many commits that are not locked have only locked children; of each: commit, 64 bytes
 const Magic = "crdt\x03"
@@ -58,6 +58,9 @@ func (p *Rules) writeControl(w *history.Writer) {
 	controls := slices.Concat(p.keyCommits, p.votes)
 	for i, a := range p.amendments {
 		controls = append(controls, keyCommit{commit: a.commit, block: p.roster.Entry(i).Block})
+	}
+	for _, r := range p.repeats {
+		controls = append(controls, keyCommit{commit: r.commit, block: r.block})
 	}
 	if p.base != nil {
 		controls = slices.DeleteFunc(controls, func(c keyCommit) bool { return c.commit == 0 })

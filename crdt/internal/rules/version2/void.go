@@ -10,9 +10,12 @@ import (
 
 func (p *Rules) Voids() bool { return p.now().Revokes() }
 
-// Void returns the commits of a version that are void in it, ascending.
-func (p *Rules) Void(version []int) []int {
-	void := slices.DeleteFunc(slices.Clone(p.voidIn(p.viewAt(version))), func(n int) bool { return !p.history.Graph.Contains(version, n) })
+// Void returns the commits of a version that have no effect in it, ascending.
+func (p *Rules) Void(version []int) []int { return p.within(version, p.unrepeated(version)) }
+
+// within returns those of some void commits that a version has, and those that its horizons keep void.
+func (p *Rules) within(version, void []int) []int {
+	void = slices.DeleteFunc(slices.Clone(void), func(n int) bool { return !p.history.Graph.Contains(version, n) })
 	if more := p.frozen(version, void); len(more) > 0 {
 		void = slices.Compact(slices.Sorted(slices.Values(append(void, more...))))
 	}
@@ -20,13 +23,13 @@ func (p *Rules) Void(version []int) []int {
 }
 
 func (p *Rules) IsVoid(version []int, n int) bool {
-	void := p.voidIn(p.viewAt(version))
+	void := p.unrepeated(version)
 	return history.Has(void, n) || slices.Contains(p.frozen(version, void), n)
 }
 
 func (p *Rules) VoidGiven(n int) []int {
 	version := []int{n}
-	void := p.voidIn(p.viewAt(version))
+	void := p.unrepeated(version)
 	return slices.Sorted(slices.Values(slices.Concat(void, p.frozen(version, void))))
 }
 
@@ -43,12 +46,16 @@ func (p *Rules) voidIn(v *view) []int {
 		if _, ok := writes[a]; !ok {
 			writes[a] = v.Role(h.AuthorOf(n)) >= commit.Write
 		}
-		inCut := func(revocation int) bool { return h.Graph.Contains(p.amendments[revocation].cut, n) }
-		if !writes[a] && !v.Keeps(h.AuthorOf(n), inCut) {
+		if !writes[a] && !v.Keeps(h.AuthorOf(n), p.inCut(n)) {
 			v.void = append(v.void, n)
 		}
 	}
 	return v.void
+}
+
+// inCut returns a function that reports whether a revocation keeps commit n.
+func (p *Rules) inCut(n int) func(revocation int) bool {
+	return func(revocation int) bool { return p.history.Graph.Contains(p.amendments[revocation].cut, n) }
 }
 
 // unsettle handles an amendment that may change the validity of its own ancestors: a revocation with an earlier cut,
@@ -64,11 +71,16 @@ func (p *Rules) unsettle(n int, parents, cut []int, grants []commit.Grant) {
 		if g.Role < commit.Write || !p.granted[g.Card.Device] {
 			continue
 		}
-		void := p.Void(parents) // a horizon may keep them void, but only until it is cancelled
+		void := p.within(parents, p.voidIn(p.viewAt(parents))) // a horizon or a repeat decides only until it is cancelled
 		if i := slices.IndexFunc(void, func(c int) bool { return p.history.AuthorOf(c) == g.Card.Device }); i >= 0 {
 			first = min(first, void[i])
 		}
 	}
+	p.unsettleFrom(first, n)
+}
+
+// unsettleFrom stops the commits from first up to n, but not n itself, counting as critical.
+func (p *Rules) unsettleFrom(first, n int) {
 	if first < n {
 		span := causal.Span{First: first, End: n}
 		p.history.Graph.Unsettle(span)

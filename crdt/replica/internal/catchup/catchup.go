@@ -1,10 +1,10 @@
-// Package catchup fetches the versions of documents that online members report. A removal or demotion needs them first,
-// since it voids the commits of its target that it has not seen. The package decides whom to wait for, and for how long.
-// Package spaces does the asking and pulling, as a [Member].
+// Package catchup fetches the versions of documents that online members report. A removal or demotion needs those of the
+// readers and of the leaving devices first, since neither will repeat the edits that it voids. The package decides whom to
+// wait for, and for how long. Package spaces does the asking and pulling, as a [Member].
 //
 // Each member reports once, and one whole pull covers a reported version. So later edits prolong nothing.
 //
-// Invariant: each reported version of a wanted document has arrived, or [CatchUp.Unfetched] says that it has not.
+// Invariant: each reported version of a wanted document has arrived, or [CatchUp.Lacks] says that it has not.
 package catchup
 
 import (
@@ -64,10 +64,8 @@ type Connection interface {
 type CatchUp struct {
 	sources          []*source
 	staying, leaving time.Duration // what is left of stayingTime and leavingTime
-	progress         *Progress
-	counted          Counts // this catch-up's part of progress
 
-	mu      sync.Mutex // guards the following, counted and the sources during pulls
+	mu      sync.Mutex // guards the following, and the sources during pulls
 	fetched map[wire.Digest]bool
 }
 
@@ -89,17 +87,9 @@ const (
 	failed // for good
 )
 
-// New returns a CatchUp without members, which shows in progress until End is called.
-func New(progress *Progress) *CatchUp {
-	return &CatchUp{staying: stayingTime, leaving: leavingTime, progress: progress, fetched: make(map[wire.Digest]bool)}
-}
-
-// End takes the catch-up out of its Progress.
-func (c *CatchUp) End() { c.count(Counts{Done: -c.counted.Done, Total: -c.counted.Total}) }
-
-func (c *CatchUp) count(n Counts) {
-	c.counted.add(n)
-	c.progress.add(n)
+// New returns a CatchUp without members.
+func New() *CatchUp {
+	return &CatchUp{staying: stayingTime, leaving: leavingTime, fetched: make(map[wire.Digest]bool)}
 }
 
 // Within returns a context for a wait that must not make the caller fail. It ends after limit, or after half of the
@@ -124,7 +114,6 @@ func (c *CatchUp) Ask(ctx context.Context, members []Member) {
 	for _, m := range members {
 		asks.Go(func() error {
 			if ctx.Err() != nil { // hundreds of absent members have used up the time
-				c.Skip([]Member{m})
 				return nil
 			}
 			ctx, cancel := context.WithTimeout(ctx, patience)
@@ -139,15 +128,6 @@ func (c *CatchUp) Ask(ctx context.Context, members []Member) {
 		})
 	}
 	_ = asks.Wait() // none fails
-}
-
-// Skip adds members that a limit keeps from being asked. They may be online, so their versions count as unfetched.
-func (c *CatchUp) Skip(members []Member) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, m := range members {
-		c.sources = append(c.sources, &source{Member: m, states: make(map[commit.ID]state), givenUp: true})
-	}
 }
 
 func keepAlive(ctx context.Context, to Connection) (stop func()) {
@@ -190,7 +170,6 @@ func (c *CatchUp) want(s *source, docs []commit.ID) {
 		if s.states[doc] == unwanted && c.lacks(s, doc) {
 			s.states[doc] = awaited
 			s.queue = append(s.queue, doc)
-			c.count(Counts{Total: 1})
 		}
 	}
 }
@@ -250,7 +229,6 @@ func (c *CatchUp) pullQueue(ctx context.Context, s *source) (moved bool) {
 					c.mu.Unlock()
 					return
 				}
-				c.count(Counts{Done: 1})
 				c.mu.Unlock()
 			}
 		})
@@ -284,16 +262,10 @@ func (c *CatchUp) pull(ctx context.Context, s *source, doc commit.ID) (_ state, 
 	return arrived, true
 }
 
-// Unfetched reports whether an online member's version of a document was wanted, and has not arrived.
-func (c *CatchUp) Unfetched(doc commit.ID) bool { return len(c.Owing(doc)) > 0 }
-
-// Owing returns those members.
-func (c *CatchUp) Owing(doc commit.ID) (members []Member) {
-	for _, s := range c.sources {
+// Lacks reports whether an online member's version of a document was wanted, and has not arrived.
+func (c *CatchUp) Lacks(doc commit.ID) bool {
+	return slices.ContainsFunc(c.sources, func(s *source) bool {
 		missed := s.states[doc] == awaited || s.states[doc] == failed
-		if missed && c.lacks(s, doc) {
-			members = append(members, s.Member)
-		}
-	}
-	return members
+		return missed && c.lacks(s, doc)
+	})
 }

@@ -1,17 +1,19 @@
-// Package departure secures a member's work before a removal or demotion, which voids the commits that it has not seen. It
-// fetches the commits that online members have, and the attachments that only the member may have (salvage.go).
+// Package departure fetches a member's work before a removal or demotion. The writers and keepers that stay repeat the
+// edits which it voids, so this is for the work that only readers or the member have, and for the attachments that only
+// the member may have (salvage.go).
 //
-// Invariant: work that an online member has reported is here afterwards, or the [Shortfall] names its document.
+// Invariant: no other device can make a removal fail.
 package departure
 
 import (
 	"context"
-	"slices"
+	"sync"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
@@ -42,6 +44,15 @@ func (x Plan) Leaving(core *crdt.Doc) roster.List {
 	return roster.Of(core).Named(target)
 }
 
+// Rank returns the role that the revocation must outrank. With a cut that may be a former one.
+func (x Plan) Rank(core *crdt.Doc) commit.Role {
+	target, err := roster.Target(core, x.Who, x.OneDevice)
+	if err != nil || len(x.Cut) == 0 {
+		return x.Leaving(core).Highest()
+	}
+	return roster.Everyone(core).Named(target).Highest()
+}
+
 // atStake is leaving, but returns none if the author cannot revoke them, or if they were never able to write.
 func (x Plan) atStake(core *crdt.Doc, author commit.Author) roster.List {
 	leaving := x.Leaving(core)
@@ -56,88 +67,82 @@ func (x Plan) atStake(core *crdt.Doc, author commit.Author) roster.List {
 	return leaving
 }
 
-// Shortfall is what the preparation of a departure has not achieved: see the fields of Removal.
-type Shortfall struct {
-	Unsynced  bool
-	Unfetched []spaces.Entry
-}
-
 // Prepare fetches the work of the leaving devices in some single documents or indexes, and in the documents of
-// those workspaces. A revocation voids the commits that it has not seen, and nobody asks a removed device for anything.
-func (p *Preparer) Prepare(ctx context.Context, x Plan, roots ...*spaces.Doc) (short Shortfall, _ error) {
+// those workspaces. Nobody asks a removed device for anything afterwards.
+func (p *Preparer) Prepare(ctx context.Context, x Plan, roots ...*spaces.Doc) error {
 	c := p.Spaces.NewCatchUp(spaces.AbsentToo)
-	defer c.End()
 	c.Leaving = x.Leaving
-	if err := c.FetchRoots(ctx, roots...); err != nil {
-		return short, err
+	if err := fetchRoots(ctx, c, roots); err != nil {
+		return err
 	}
-	short.Unsynced = slices.ContainsFunc(roots, c.IsUnsynced)
 
 	// Only now are the roles and the lists of documents up to date.
 	affected := make(map[*spaces.Doc]roster.List)
-	unfetchedIn := make(map[*spaces.Doc][]spaces.Entry)
 	for _, d := range roots {
 		leaving, _ := stored.Query(ctx, d.Stored(), func(s *stored.State) roster.List { return x.atStake(s.Core, p.Set.Author) }) // the revocation reports any error
 		if len(leaving) == 0 {
 			continue
 		}
 		affected[d] = leaving
-		if w := d.Indexed(); w != nil {
-			unfetched, err := c.FetchDocs(ctx, w)
-			if err != nil {
-				return short, err
-			}
-			unfetchedIn[d] = unfetched
+		if err := p.fetchDocs(ctx, c, d); err != nil {
+			return err
 		}
+		if w := d.Indexed(); w != nil {
+			w.RestoreWork(ctx, leaving)
+		}
+	}
+	if x.Demotion {
+		return ctx.Err()
 	}
 
 	salvaging, cancel := catchup.Within(ctx, salvageTime)
 	defer cancel()
 	for d, leaving := range affected {
-		if !x.Demotion {
-			p.salvage(salvaging, d, leaving)
-		}
-		unfetched, err := record(ctx, c, d, leaving, unfetchedIn[d])
-		if err != nil {
-			return short, err
-		}
-		short.Unfetched = append(short.Unfetched, unfetched...)
+		p.salvage(salvaging, d, leaving)
 	}
-
-	short.Unfetched = slices.Compact(slices.SortedFunc(slices.Values(short.Unfetched), spaces.Entry.Compare))
-	for _, d := range short.Unfetched {
-		p.Set.Log.Warn("a removal or demotion may void edits that an online device has not sent", "doc", d.ID, "member", x.Who)
-	}
-	return short, ctx.Err()
+	return ctx.Err()
 }
 
-// record completes the list of a root's unfetched documents. In a workspace it stores that list, and enters the work that
-// has arrived in the index.
-func record(ctx context.Context, c *spaces.CatchUp, root *spaces.Doc, leaving roster.List, unfetched []spaces.Entry) ([]spaces.Entry, error) {
-	if c.Unfetched(root.ID()) || root.LocksWorkOf(ctx, leaving) {
-		unfetched = append(unfetched, spaces.Entry{ID: root.ID(), Name: root.Stored().Name()})
-	}
-	w := root.Indexed()
-	if w == nil {
-		return unfetched, nil
-	}
+// fetchRoots catches up in the roots. Meanwhile it syncs them with the writers that answer at once, who may know of further
+// readers.
+func fetchRoots(ctx context.Context, c *spaces.CatchUp, roots []*spaces.Doc) error {
+	brief, cancel := catchup.Within(ctx, membersync.BriefTime)
+	defer cancel()
+	syncRoot := func(d *spaces.Doc) error { d.Members().SyncBriefly(brief); return nil }
+	var syncs sync.WaitGroup
+	syncs.Go(func() { _ = spaces.Each(brief, roots, spaces.TendsMax, syncRoot) }) // the only error is that its time is up
 
-	locked, err := w.KeepWork(ctx, leaving)
+	err := c.FetchRoots(ctx, roots...)
+	syncs.Wait()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	unfetched = append(unfetched, locked...)
-	return unfetched, w.RecordUnfetched(ctx, c, leaving, unfetched)
+	return c.FetchRoots(ctx, roots...)
 }
 
-// PrepareCut waits for no commits, since a cut voids all that this node lacks on purpose.
-func (p *Preparer) PrepareCut(ctx context.Context, d *spaces.Doc, x Plan) (Shortfall, error) {
-	synced := d.Members().SyncBriefly(ctx)
+// fetchDocs fetches the documents of a root, if that is an index, and logs the versions that have not arrived.
+func (p *Preparer) fetchDocs(ctx context.Context, c *spaces.CatchUp, root *spaces.Doc) (err error) {
+	var missed []spaces.Entry
+	if w := root.Indexed(); w != nil {
+		missed, err = c.FetchDocs(ctx, w)
+	}
+	if c.Lacks(root.ID()) {
+		missed = append(missed, spaces.Entry{ID: root.ID()})
+	}
+	for _, d := range missed {
+		p.Set.Log.Warn("a removal or demotion goes on without the version of a reader, a keeper or the member", "doc", d.ID)
+	}
+	return err
+}
+
+// PrepareCut waits for no commits, since a cut discards all that this node lacks on purpose.
+func (p *Preparer) PrepareCut(ctx context.Context, d *spaces.Doc, x Plan) error {
+	d.Members().SyncBriefly(ctx)
 	leaving, err := stored.Query(ctx, d.Stored(), func(s *stored.State) roster.List { return x.atStake(s.Core, p.Set.Author) })
 	if len(leaving) > 0 {
 		salvaging, cancel := catchup.Within(ctx, salvageTime)
 		defer cancel()
 		p.salvage(salvaging, d, leaving, x.Cut...)
 	}
-	return Shortfall{Unsynced: !synced}, err
+	return err
 }

@@ -47,8 +47,8 @@ func (d *Doc) Reapply(ctx context.Context, key ed25519.PrivateKey) (w crdt.LostW
 		_, err = membership.Change(ctx, d.stored, remove)
 	}
 
-	if err == nil && len(w.Edits) > 0 { // under the key that the removals have made
-		_, err = d.stored.CommitGenerated(ctx, func(s *stored.State) error { return s.Core.ReapplyEdits() })
+	if err == nil && len(w.Edits) > 0 {
+		err = d.repeatEdits(ctx)
 	}
 	if errors.Is(err, crdt.ErrLocked) && key == nil {
 		err = fmt.Errorf("%w; the recovery key opens the lost work: p2pnode doc reapply %s --key-file FILE", err, d.id)
@@ -57,6 +57,23 @@ func (d *Doc) Reapply(ctx context.Context, key ed25519.PrivateKey) (w crdt.LostW
 		return crdt.LostWork{}, err
 	}
 	return w, nil
+}
+
+// repeatEdits repeats the edits that are still lost. A key that has just been supplied may have opened a keeper's repeat.
+func (d *Doc) repeatEdits(ctx context.Context) error {
+	var refused error // the pending edits of others must still be written
+	err := d.stored.Write(ctx, func(c *stored.Change) error {
+		core := c.State.Core
+		w, err := core.LostWork()
+		refused = cmp.Or(err, core.ReapplyEdits())
+		if refused != nil {
+			return nil
+		}
+		c.Report.Restored = w.Edits
+		_, err = c.SealAll()
+		return err
+	})
+	return cmp.Or(err, refused)
 }
 
 // ReportLostWork logs that new commits hold lost work.

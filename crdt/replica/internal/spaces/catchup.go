@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -52,18 +51,18 @@ type CatchUp struct {
 	spaces *Set
 	depth  Depth
 	signer ed25519.PrivateKey // see carrier.Doc.Request
-	// Leaving, unless nil, returns the members of a root that are about to lose their roles.
+	// Leaving, unless nil, returns the members of a root that are about to lose their roles. The writers that stay are then
+	// left out, since they repeat whatever the revocation voids.
 	Leaving func(*crdt.Doc) roster.List
 
 	members map[commit.Author]*reporter
 	rootOf  map[commit.ID]*Doc // of each wanted document
-	synced  sync.Map           // has the IDs of the documents that some member has confirmed or sent
 }
 
-// NewCatchUp returns a catch-up, which the caller must End.
+// NewCatchUp returns a catch-up.
 func (x *Set) NewCatchUp(how Depth) *CatchUp {
 	return &CatchUp{
-		CatchUp: catchup.New(&x.catchUps), spaces: x, depth: how,
+		CatchUp: catchup.New(), spaces: x, depth: how,
 		members: make(map[commit.Author]*reporter), rootOf: make(map[commit.ID]*Doc),
 	}
 }
@@ -82,12 +81,7 @@ func (c *CatchUp) FetchRoots(ctx context.Context, roots ...*Doc) error {
 			return err
 		}
 	}
-
-	// Any further members stay unasked, which must not pass for their having nothing.
-	for _, d := range roots {
-		c.Skip(c.addMembers(ctx, d))
-	}
-	return c.Fetch(ctx, slices.Collect(maps.Keys(c.rootOf)))
+	return nil
 }
 
 // addMembers notes the members of a root, and returns the new ones.
@@ -103,7 +97,8 @@ func (c *CatchUp) addMembers(ctx context.Context, root *Doc) (added []catchup.Me
 
 	for _, m := range members {
 		device := m.Card.Device
-		if device == c.spaces.set.Author || m.Role == commit.Recovery {
+		repeats := c.Leaving != nil && m.Role >= commit.Write && !leaving.Has(device)
+		if device == c.spaces.set.Author || m.Role == commit.Recovery || repeats {
 			continue
 		}
 		if c.members[device] == nil {
@@ -130,31 +125,11 @@ func (c *CatchUp) FetchDocs(ctx context.Context, w *Workspace) (unfetched []Entr
 
 	err = c.Fetch(ctx, ids)
 	for _, id := range ids {
-		if c.Unfetched(id) {
+		if c.Lacks(id) {
 			unfetched = append(unfetched, entryOf(l, id))
 		}
 	}
 	return unfetched, err
-}
-
-// owing returns the online members whose versions of a document have not arrived.
-func (c *CatchUp) owing(doc commit.ID) (devices []commit.Author) {
-	for _, m := range c.Owing(doc) {
-		devices = append(devices, m.(*reporter).device)
-	}
-	return devices
-}
-
-// hasVersionOf reports whether a member has reported, and its version of a document is here.
-func (c *CatchUp) hasVersionOf(device commit.Author, doc commit.ID) bool {
-	m := c.members[device]
-	return m != nil && m.reported && !slices.Contains(c.owing(doc), device)
-}
-
-// IsUnsynced reports whether a root has other members, and none of them has confirmed or sent its version.
-func (c *CatchUp) IsUnsynced(root *Doc) bool {
-	_, synced := c.synced.Load(root.id)
-	return !synced && root.mesh.Circle().Len() > 0
 }
 
 // reporter implements catchup.Member.
@@ -206,8 +181,8 @@ func (m *reporter) Ask(ctx context.Context) (online bool) {
 	switch {
 	case err == nil, station.IsBusy(err), ctx.Err() != nil:
 		return true
-	case m.isConnected(): // a node that has turned its sync off refuses the stream
-		return !errors.Is(err, network.ErrReset) && !redial.Unsupported(err)
+	case m.isConnected():
+		return !isRefusal(err)
 	case m.of.depth < AbsentToo:
 		return false
 	}
@@ -217,6 +192,19 @@ func (m *reporter) Ask(ctx context.Context) (online bool) {
 		m.Dial(ctx)
 	}
 	return m.isConnected() || m.relayed || time.Since(began) >= redial.QuietTime
+}
+
+// isRefusal reports whether a connected node has refused a stream, as it does once it has turned its sync off.
+func isRefusal(err error) bool { return errors.Is(err, network.ErrReset) || redial.Unsupported(err) }
+
+// hasGoneOffline reports whether the member has turned its sync off since its report. A pull is also reset for other
+// reasons, so only the refusal of another report shows that.
+func (m *reporter) hasGoneOffline(ctx context.Context, failure error) bool {
+	if !isRefusal(failure) || !m.isConnected() {
+		return false
+	}
+	_, err := m.of.spaces.mesh.RequestReport(ctx, m.device)
+	return isRefusal(err) && m.isConnected()
 }
 
 func (m *reporter) Differs(doc commit.ID) (version wire.Digest, differs bool) {
@@ -229,7 +217,6 @@ func (m *reporter) Differs(doc commit.ID) (version wire.Digest, differs bool) {
 	case root.space.Load().isArriving(doc): // only a pull ends that, even of the same version
 		return version, true
 	case same:
-		c.synced.Store(doc, true)
 		return version, false
 	case version != wire.Digest{}, !m.reported, c.depth >= UnreportedToo, doc == root.id:
 		return version, true
@@ -242,7 +229,6 @@ func (m *reporter) Pull(ctx context.Context, doc commit.ID) (moved bool, err err
 	began := time.Now()
 	moved, err = m.pull(meshsync.NoDial(ctx), doc)
 	if err == nil {
-		m.of.synced.Store(doc, true)
 		return moved, nil
 	}
 
@@ -256,7 +242,7 @@ func (m *reporter) Pull(ctx context.Context, doc commit.ID) (moved bool, err err
 	switch {
 	case hasNone, errors.Is(err, ErrForeign):
 		return moved, nil
-	case station.IsDenied(err), slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) }):
+	case station.IsDenied(err), slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) }), m.hasGoneOffline(ctx, err):
 		return moved, fmt.Errorf("%w: %w", catchup.ErrFinal, err)
 	}
 	return moved, err

@@ -47,6 +47,7 @@ type Doc struct {
 	space      atomic.Pointer[space]          // nil for an unrelated document, and before the first load
 	settled    atomic.Pointer[workspace.Team] // the team whose members the document is known to have, or nil
 	granted    atomic.Bool                    // this device has a role
+	hasRepeats atomic.Bool                    // as of the last time that it was in memory
 	amendments int
 	end        uint64 // of the log, when it was last loaded or written
 }
@@ -121,6 +122,7 @@ func (d *Doc) NoteLog(s *stored.State, amended bool) {
 	wasEmpty := !loaded && !in.begun
 	in.noted = true
 	in.begun = s.Core.AmendmentCount() > 0
+	d.hasRepeats.Store(inspect.HasRepeats(s.Core))
 
 	if amended {
 		var key workspace.Key
@@ -161,7 +163,7 @@ func (d *Doc) NoteWritten(c *stored.Change) {
 	}
 	if inSpace(c.State).kind == workspace.Index {
 		d.noteEntries(sp, c)
-	} else if d.settled.Load() != sp.team.Load() { // a revocation may have waited for these commits
+	} else if d.settled.Load() != sp.team.Load() { // an amendment may have waited for a key among these commits
 		d.spaces.revisit(sp, d.id)
 	}
 	if sp.isWatched() && changesContent(c) {

@@ -45,9 +45,10 @@ func OwnedBy(ctx context.Context, docs []*Doc, devices roster.List) (owned []*Do
 }
 
 // AskToLeave enters this device's last commits in some documents in the index, and then its request to be removed. The device
-// will be gone when a manager acts, so only those entries tell the manager what to wait for.
+// will be gone when a manager acts, so only those entries tell the manager what to wait for. A reader alone may have the
+// commits, and would not repeat them.
 func (w *Workspace) AskToLeave(ctx context.Context, l *workspace.Listing, docs []*Doc) error {
-	me := roster.List{w.me()}
+	me := w.index.set.Author
 	var work []workspace.Work
 	for _, d := range docs {
 		more, err := stored.Query(ctx, d.stored, func(s *stored.State) []workspace.Work { return workspace.WorkOf(s.Core, me) })
@@ -97,7 +98,10 @@ func (w *Workspace) hasWorkOf(ctx context.Context, device commit.Author) bool {
 	if err != nil || w.checkReadable(ctx) != nil {
 		return false
 	}
-	by := w.actor(ctx, l)
+	dropped := func(doc, id commit.ID) bool {
+		has, _ := w.index.set.Dropped.Has(ctx, doc, []commit.ID{id}) // after an error the request waits
+		return has
+	}
 	lacks := func(id commit.ID) bool {
 		if w.isGone(ctx, l, id) {
 			return false
@@ -106,7 +110,7 @@ func (w *Workspace) hasWorkOf(ctx context.Context, device commit.Author) bool {
 		if d == nil {
 			return l.Has(id) && !w.space.isForeign(id)
 		}
-		has, _ := stored.Query(ctx, d.stored, func(s *stored.State) bool { return by.HasKept(s.Core, device) }) // a damaged one lacks them
+		has, _ := stored.Query(ctx, d.stored, func(s *stored.State) bool { return l.HasKept(s.Core, device, dropped) }) // a damaged one lacks them
 		return !has
 	}
 	return !slices.ContainsFunc(l.KeptDocs(device), lacks)

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
@@ -55,14 +53,14 @@ func (w *Workspace) LostEdits(ctx context.Context) (map[*Doc][]commit.ID, error)
 			}
 			return err
 		})
-		if err != nil && !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrUnknown) { // Pending lists those
+		if err != nil && !isAbsent(err) {
 			return nil, err
 		}
 	}
 	return edits, nil
 }
 
-// Reapply makes the lost edits of all documents again, and returns them. It follows the index's own lost work, whose
+// Reapply repeats the lost edits of all documents, and returns them. It follows the index's own lost work, whose
 // removals must reach a document before its edits do. A document that fails stops no other.
 func (w *Workspace) Reapply(ctx context.Context, key ed25519.PrivateKey) (applied []commit.ID, failed error) {
 	unfetched, err := w.settle(ctx, SettleOptions{Key: key}, UnreportedToo)
@@ -85,12 +83,12 @@ func (w *Workspace) Reapply(ctx context.Context, key ed25519.PrivateKey) (applie
 }
 
 // RemoveOwner removes another owner from the index, whom only the recovery key outranks.
-func (w *Workspace) RemoveOwner(ctx context.Context, key ed25519.PrivateKey, who commit.Author, oneDevice bool) (e membership.Effect, err error) {
+func (w *Workspace) RemoveOwner(ctx context.Context, key ed25519.PrivateKey, who commit.Author, oneDevice bool, cut []commit.ID) (e membership.Effect, err error) {
 	if err := cmp.Or(w.index.stored.CheckRemoved(), w.CheckKey(key)); err != nil {
 		return e, err
 	}
 	err = w.index.Recovery().CommitAs(ctx, key, func(m *membership.Amending) (err error) {
-		e, err = m.Revoke(who, oneDevice, nil, w.Team().Handover(m.Device)...)
+		e, err = m.Revoke(who, oneDevice, cut, w.Team().Handover(m.Device)...)
 		if err != nil {
 			return err
 		}

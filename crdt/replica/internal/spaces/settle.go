@@ -12,7 +12,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recovery"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
@@ -31,11 +30,10 @@ type Need string
 const (
 	NeedFetch   Need = "fetch"                     // the document is not on this device, or is damaged
 	NeedIndex        = Need(workspace.NeedIndex)   // this device lacks a change of members that the document has
-	NeedManager      = Need(workspace.NeedManager) // a manager must amend it, and have the removed member's last edits
+	NeedManager      = Need(workspace.NeedManager) // a manager must amend it
 	NeedOwner        = Need(workspace.NeedOwner)   // the same for an owner
 	NeedKey          = Need(workspace.NeedKey)     // a removed or demoted member owns it: see SettleOptions.Key
 	NeedCopy    Need = "copy"                      // its entry is void, and this device may not list it: fork it, and forget it
-	NeedWork    Need = "work"                      // it was among Removal.Unfetched on this device, so edits may be void
 )
 
 // PendingDoc is a document whose members may differ from those of its workspace.
@@ -54,7 +52,7 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 			if w.isSpared(ctx, l, d.id) { // no manager has it
 				continue
 			}
-			need, _, err := w.inspect(ctx, d, w.actor(ctx, l))
+			need, _, err := w.inspect(ctx, d, w.actor())
 			if err != nil || d.IsArriving() {
 				need = NeedFetch
 			}
@@ -73,9 +71,7 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 				list = append(list, PendingDoc{entryOf(l, id), NeedFetch})
 			}
 		}
-		work, err := w.pendingWork(ctx, l)
-		list = append(list, work...)
-		return cmp.Or(ctx.Err(), err, w.index.stored.CheckRemoved())
+		return cmp.Or(ctx.Err(), w.index.stored.CheckRemoved())
 	})
 	if err != nil {
 		return nil, err
@@ -132,7 +128,6 @@ func (w *Workspace) settle(ctx context.Context, o SettleOptions, how Depth) (unf
 			return err
 		}
 		c := w.index.spaces.NewCatchUp(how)
-		defer c.End()
 		c.signer = o.Key
 
 		if err := c.FetchRoots(ctx, w.index); err != nil {
@@ -141,7 +136,7 @@ func (w *Workspace) settle(ctx context.Context, o SettleOptions, how Depth) (unf
 		if unfetched, err = c.FetchDocs(ctx, w); err != nil {
 			return err
 		}
-		if c.Unfetched(w.index.id) {
+		if c.Lacks(w.index.id) {
 			unfetched = append(unfetched, Entry{w.index.id, w.index.stored.Name()})
 		}
 		if o.Force {
@@ -149,10 +144,7 @@ func (w *Workspace) settle(ctx context.Context, o SettleOptions, how Depth) (unf
 				return err
 			}
 		}
-		if err := w.TendAll(ctx, o); err != nil {
-			return err
-		}
-		return w.dropUnfetched(ctx, c, o)
+		return w.TendAll(ctx, o)
 	})
 	return unfetched, err
 }
@@ -195,12 +187,8 @@ func (w *Workspace) checkOwnKey(key ed25519.PrivateKey) error {
 }
 
 // actor returns this device without the recovery key.
-func (w *Workspace) actor(ctx context.Context, l *workspace.Listing) workspace.Actor {
-	dropped := func(doc, id commit.ID) bool {
-		has, _ := w.index.set.Dropped.Has(ctx, doc, []commit.ID{id}) // after an error the document stays pending
-		return has
-	}
-	return workspace.Actor{Device: w.index.set.Author, Signer: w.index.set.Author, Listing: l, Dropped: dropped}
+func (w *Workspace) actor() workspace.Actor {
+	return workspace.Actor{Device: w.index.set.Author, Signer: w.index.set.Author}
 }
 
 // inspect returns what a document needs, and whether the actor has an amendment for it. It loads no settled document.
@@ -235,16 +223,11 @@ func (w *Workspace) inspect(ctx context.Context, d *Doc, by workspace.Actor) (ne
 // tend gives a document the members of the workspace, as far as this device and the options can. It starts no epoch:
 // the next edit does, and most documents get none before the next change.
 func (w *Workspace) tend(ctx context.Context, d *Doc, o SettleOptions) error {
-	// The team is read first, since the listing must have the work that its removals keep.
 	team := w.Team()
 	if d.settled.Load() == team {
 		return nil
 	}
-	l, err := w.listing(ctx)
-	if err != nil {
-		return err
-	}
-	by := w.actor(ctx, l)
+	by := w.actor()
 	by.Force = o.Force
 	follow := func(m *membership.Amending) error {
 		if team != w.Team() { // the next pass has the new one
@@ -292,7 +275,7 @@ func (w *Workspace) TendAll(ctx context.Context, o SettleOptions) error {
 // tendIntact is tend without an error for a document that is damaged or gone, since Pending lists those.
 func (w *Workspace) tendIntact(ctx context.Context, d *Doc, o SettleOptions) error {
 	err := w.tend(ctx, d, o)
-	if errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrUnknown) {
+	if isAbsent(err) {
 		return nil
 	}
 	return err

@@ -22,7 +22,6 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/lock"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
@@ -65,12 +64,11 @@ type Errands interface {
 
 // Set groups a replica's documents by their workspaces.
 type Set struct {
-	set      *stored.Set
-	station  *station.Station
-	mesh     *meshsync.Mesh
-	docs     Library
-	catchUps catchup.Progress
-	term     workspace.Term
+	set     *stored.Set
+	station *station.Station
+	mesh    *meshsync.Mesh
+	docs    Library
+	term    workspace.Term
 
 	tend, fetch, expire, dismiss chan struct{} // tokens that wake the loops of Run
 
@@ -118,9 +116,6 @@ func NewSet(set *stored.Set, at *station.Station, mesh *meshsync.Mesh, docs Libr
 		tend: make(chan struct{}, 1), fetch: make(chan struct{}, 1), expire: make(chan struct{}, 1), dismiss: make(chan struct{}, 1),
 	}
 }
-
-// Progress sums up the running catch-ups.
-func (x *Set) Progress() catchup.Counts { return x.catchUps.Counts() }
 
 // Wake makes the passes of Run due that fetch and amend documents.
 func (x *Set) Wake() {

@@ -71,6 +71,9 @@ func (d *Doc) prepare(ctx context.Context, n attempt, c *Change, op Operation) (
 	if c.uncorrected != nil {
 		d.set.Log.Warn("correct an undo or a migration after concurrent edits", "doc", d.id, "err", c.uncorrected)
 	}
+	if c.unrepeated != nil {
+		d.set.Log.Error("keep the edits that were accepted before their author's removal", "doc", d.id, "err", c.unrepeated)
+	}
 	if err != nil {
 		c.group.end(d.unwritten(err))
 		d.drop(err)
@@ -166,8 +169,9 @@ type Change struct {
 
 	group         *group        // the pending edits, or nil
 	Own           []block.Block // commits made here
-	early         int           // how many of them precede the applied ones; the others are corrections
+	early         int           // how many of them precede the applied ones; the others are repeats and corrections
 	uncorrected   error         // why a correction was not made
+	unrepeated    error         // why a repeat was not made
 	Report        crdt.Report   // the result of applying commits made elsewhere
 	AppliedHeads  []crdt.Head   // before the corrections
 	heads         []crdt.Head
@@ -188,14 +192,17 @@ func (c *Change) run(op Operation, n attempt) (err error) {
 		return err
 	}
 	s := c.State
-	locked := s.Core.Locked()
+	locked, amendments := s.Core.Locked(), s.Core.AmendmentCount()
 	s.recordOwn("", commit.AuthorOf(c.Key))
 	if err := op(c); err != nil {
 		return err
 	}
+	c.early = len(c.Own)
+	if s.Core.AmendmentCount() != amendments {
+		c.unrepeated = c.repeatAccepted()
+	}
 	c.lockedChanged = s.Core.Locked() != locked
 	c.recordRest()
-	c.early = len(c.Own)
 	if n == firstTry { // a correction that panics must not keep commits out
 		if err := c.correct(); err != nil {
 			return err
@@ -274,6 +281,25 @@ func (c *Change) Apply(blocks []block.Block, heads []crdt.Head) (err error) {
 	c.State.Blocks.Keep(c.Report.Applied...)
 	c.AppliedHeads, err = c.State.Core.Heads()
 	return err
+}
+
+// repeatAccepted repeats the stored edits that the change has voided. The repeat reaches the disk with its cause, and no
+// watcher sees the state in between. One that cannot be made does not fail the change, since a removal must hold.
+func (c *Change) repeatAccepted() error {
+	edits, err := c.State.Core.RepeatAccepted(store.IDs(c.State.Tip.Heads)...)
+	if err != nil || len(edits) == 0 {
+		return err
+	}
+	if _, err := c.SealAll(); err != nil {
+		return err
+	}
+
+	slices.SortFunc(edits, commit.ID.Compare)
+	c.Report.Void = slices.DeleteFunc(c.Report.Void, func(id commit.ID) bool {
+		_, isKept := slices.BinarySearchFunc(edits, id, commit.ID.Compare)
+		return isKept
+	})
+	return nil
 }
 
 // correct adds the corrections of undos and migrations that the change calls for. They reach the disk with their cause,

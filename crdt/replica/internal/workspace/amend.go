@@ -5,6 +5,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // Actor is a device that amends the documents of its workspace.
@@ -12,11 +13,7 @@ type Actor struct {
 	Device commit.Author
 	// Signer is the device itself, or the recovery key in an owner's hands.
 	Signer commit.Author
-	// Listing has the commits that a revocation waits for.
-	Listing *Listing
-	// Dropped, unless nil, reports whether this device has had a commit, and has compacted it.
-	Dropped func(doc, id commit.ID) bool
-	// Force waits for no such commit. The recovery key then waits for no amendment of the index either.
+	// Force lets the recovery key wait for no amendment of the index.
 	Force bool
 }
 
@@ -47,10 +44,6 @@ func (v *Review) Next(core *crdt.Doc, by Actor) (a crdt.Amendment, ok bool) {
 	case v.behind:
 		return crdt.Amendment{Grants: []commit.Grant{t.stamp(signer.Card, resetPrefix)}}, recovers && by.Force
 	}
-	locked := lockedIn(core)
-	if !by.Force && v.lacksKept(core, by, locked) {
-		return a, false
-	}
 
 	outranked := v.surplus.Filter(func(m crdt.Device) bool { return signer.Role >= max(m.Role+1, commit.Manage) })
 	switch {
@@ -62,7 +55,7 @@ func (v *Review) Next(core *crdt.Doc, by Actor) (a crdt.Amendment, ok bool) {
 		if recovers { // its revocations must name an owner
 			a.Grants = append(a.Grants, me.Grant)
 		}
-	case slices.ContainsFunc(v.surplus, v.isOutsider), v.hasValid(locked):
+	case slices.ContainsFunc(v.surplus, v.isOutsider), v.hasValid(lockedIn(core)):
 		// A new member would get no key. And no amendment follows a locked one, which could end the grant at once.
 	case len(v.pending) > 0:
 		a.Grants = v.standIn(signer)
@@ -102,32 +95,6 @@ func (v *Review) grantsBy(signer crdt.Device) (grants []commit.Grant) {
 	return grants
 }
 
-// lacksKept reports whether a revocation here would void a commit that the remover has kept.
-func (v *Review) lacksKept(core *crdt.Doc, by Actor, locked []commit.ID) bool {
-	lacks := func(device commit.Author) bool { return by.lacksKept(core, device, locked) }
-	return slices.ContainsFunc(v.surplus, func(m crdt.Device) bool { return m.Role >= commit.Write && lacks(m.Card.Device) }) ||
-		slices.ContainsFunc(v.pending, func(x removal) bool { return lacks(x.card.Device) })
-}
-
-// lacksKept reports whether the index names a last commit of a device that is missing in a document, or locked.
-func (by Actor) lacksKept(core *crdt.Doc, device commit.Author, locked []commit.ID) bool {
-	id, ok := by.Listing.kept(core.ID(), device)
-	return ok && (!by.has(core, id) || slices.Contains(locked, id))
-}
-
-// has reports whether a kept commit is part of a document, be it in the history or in the base.
-func (by Actor) has(core *crdt.Doc, id commit.ID) bool {
-	switch {
-	case core.Has(id):
-		return true
-	case !core.Compacted():
-		return false
-	case by.Listing.precedesHorizon(core, id):
-		return true
-	}
-	return by.Dropped != nil && by.Dropped(core.ID(), id)
-}
-
 // hasValid reports whether one of the commits is an amendment that is not void.
 func (v *Review) hasValid(commits []commit.ID) bool {
 	for i := range v.amendments.Len() {
@@ -149,4 +116,39 @@ func lockedIn(core *crdt.Doc) (locked []commit.ID) {
 		}
 	}
 	return locked
+}
+
+// Cut returns the revocation that discards the work of a removed device in a document: all that is not in a version, or
+// by default all that its removal had not seen. ok is false if the device could never write there.
+func (t *Team) Cut(core *crdt.Doc, by Actor, device commit.Author, version []commit.ID) (a crdt.Amendment, ok bool) {
+	grants := roster.Everyone(core).Filter(func(m crdt.Device) bool { return m.Card.Device == device })
+	signer, isMember := roster.Of(core).Find(by.Signer)
+	if grants.Highest() < commit.Write || !isMember {
+		return a, false
+	}
+
+	if len(version) == 0 {
+		version = SeenByRemoval(core, device)
+	}
+	a.Remove = &crdt.Removal{Device: device, Cut: version}
+	a.Grants = []commit.Grant{t.stamp(signer.Card, stampPrefix)}
+	if me, _ := t.Members.Find(by.Device); signer.Role == commit.Recovery { // its revocations must name an owner
+		a.Grants = append(a.Grants, me.Grant)
+	}
+	return a, true
+}
+
+// SeenByRemoval returns the version that a device's revocations had seen, or the present one if it has none. That version
+// has the horizon, which a cut before it would cancel.
+func SeenByRemoval(core *crdt.Doc, device commit.Author) []commit.ID {
+	r := roster.Authority(core)
+	version := r.View(r.All()).Departures(device)
+	if len(version) == 0 {
+		version, _ = core.Version()
+	}
+	version = slices.DeleteFunc(version, func(id commit.ID) bool { return !core.Has(id) })
+	if at, ok := core.Horizon(); ok {
+		version = append(version, at)
+	}
+	return version
 }

@@ -52,10 +52,10 @@ func newCast() cast {
 type mistake string
 
 const (
-	none          mistake = ""
-	ignoreBehind  mistake = "a device with an old index amends documents"
-	ignorePending mistake = "a removal counts as carried out where the person is no member"
-	ignoreKept    mistake = "a manager revokes without the commits that the remover had"
+	none           mistake = ""
+	ignoreBehind   mistake = "a device with an old index amends documents"
+	ignorePending  mistake = "a removal counts as carried out where the person is no member"
+	ignoreAccepted mistake = "nobody repeats the edits that a revocation voids"
 )
 
 func (m mistake) spoil(v *Review) *Review {
@@ -127,11 +127,11 @@ func (w *world) step() {
 		w.kill(d)
 	case d.docs[doc] == nil:
 	case n < 63:
-		w.settle(doc, false)
+		w.settle(doc)
 	case n < 68:
 		w.cheat(d, d.docs[doc])
 	case n < 86:
-		w.follow(d, d.identity, d.docs[doc], false)
+		w.follow(d, d.identity, d.docs[doc])
 	default:
 		w.write(d, doc)
 	}
@@ -164,23 +164,17 @@ func (w *world) revoke(d, other *device, role commit.Role) {
 			a.Grants = append(a.Grants, commit.Grant{Card: m.Card, Role: role})
 		}
 	}
-	w.keepWork(d, leaving)
 	id := w.changeTeam(d, a)
 	if id == (commit.ID{}) {
 		return
 	}
 
-	x := revocation{id: id}
+	x := revocation{id: id, target: other.Person}
 	if role == commit.None {
 		x.devices = append(x.devices, other.Device)
 	}
 	if role == commit.None && d.Person != other.Person {
 		x.devices = append(x.devices, commit.Author(other.Person), w.phones[other.Person].Device, w.puppets[other.Person].Device)
-	}
-	for _, e := range w.edits {
-		if core := d.docs[e.doc]; core != nil && leaving.Has(e.author) && core.View()[e.key] != nil {
-			x.seen = append(x.seen, e)
-		}
 	}
 	w.revocations = append(w.revocations, x)
 }
@@ -211,7 +205,7 @@ func (w *world) cheat(d *device, core *crdt.Doc) {
 }
 
 // heal ends the partition, and lets the members work until none has anything left to do.
-func (w *world) heal(force bool) {
+func (w *world) heal() {
 	w.log("the partition ends")
 	for _, d := range w.devices {
 		d.side = 0
@@ -221,8 +215,8 @@ func (w *world) heal(force bool) {
 			before, sent := len(w.blocks), false
 			for _, d := range w.devices {
 				if core := d.docs[doc]; core != nil && doc != w.index && w.devices[0].team.Members.Has(d.Device) {
-					w.follow(d, d.identity, core, force)
-					w.settle(doc, force)
+					w.follow(d, d.identity, core)
+					w.settle(doc)
 				}
 				sent = w.spread(d, doc) || sent
 			}
@@ -256,13 +250,13 @@ type edit struct {
 
 type revocation struct {
 	id      commit.ID
+	target  commit.Person
 	devices []commit.Author // that it is to shut out; none for a demotion
-	seen    []edit          // of its target, that its author showed
 }
 
 var (
 	errLeak = errors.New("a removed person or a keeper has a key")
-	errLost = errors.New("an edit that the remover had is lost")
+	errLost = errors.New("an edit that a remaining writer or keeper had accepted is lost")
 )
 
 // holders returns the devices for which any commit wraps each key, as if they had got all blocks.
@@ -308,6 +302,20 @@ func (w *world) checkSecrets() (secrets int) {
 		}
 	}
 	return secrets
+}
+
+// checkAccepted looks for the edits that the first members have accepted, unless those have lost a role themselves.
+func (w *world) checkAccepted() {
+	for _, d := range append(w.devices[:3:3], w.devices[len(w.devices)-1]) {
+		if slices.ContainsFunc(w.revocations, func(x revocation) bool { return x.target == d.Person }) {
+			continue
+		}
+		for _, e := range d.accepted {
+			if w.devices[0].docs[e.doc].View()[e.key] == nil {
+				check(fmt.Errorf("edit %s, which %s had: %w", e.key, d.name, errLost))
+			}
+		}
+	}
 }
 
 // checkAgreement compares a document on all members with the owner's index, and has the owner edit it.
@@ -361,28 +369,12 @@ func run(t *testing.T, c cast, seed uint64, m mistake, further ...func(*world)) 
 			step(w)
 		}
 	}
-	w.heal(false)
-
-	// A remover who is removed too may take along the commits that the others wait for. Force must not hide a device
-	// that stays behind, and cannot: settle leaves such a document alone.
-	removerLeft := slices.ContainsFunc(w.revocations, func(x revocation) bool {
-		c, _, _ := commit.Decode(w.blocks[x.id])
-		return !w.devices[0].team.Members.Has(c.Author)
-	})
-	if removerLeft {
-		w.heal(true)
-	}
+	w.heal()
 	w.checkTrash()
 	for _, doc := range w.docs {
 		w.checkAgreement(doc)
 	}
-	if len(w.revocations) == 1 { // another remover may have seen less
-		for _, e := range w.revocations[0].seen {
-			if w.devices[0].docs[e.doc].View()[e.key] == nil {
-				check(fmt.Errorf("edit %s: %w", e.key, errLost))
-			}
-		}
-	}
+	w.checkAccepted()
 	return w.checkSecrets(), nil
 }
 
@@ -420,7 +412,7 @@ func TestHistoriesCatchMistakes(t *testing.T) {
 		mistake mistake
 		want    error
 		seed    uint64
-	}{{ignoreBehind, errLeak, 104}, {ignorePending, errLeak, 524}, {ignoreKept, errLost, 10}} {
+	}{{ignoreBehind, errLeak, 104}, {ignorePending, errLeak, 524}, {ignoreAccepted, errLost, 0}} {
 		t.Run(string(x.mistake), func(t *testing.T) {
 			c := newCast()
 			for seed := x.seed; seed < x.seed+1000; seed++ {

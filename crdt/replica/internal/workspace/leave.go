@@ -2,6 +2,7 @@ package workspace
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -84,7 +85,17 @@ func (l *Listing) KeptDocs(device commit.Author) (docs []commit.ID) {
 	return docs
 }
 
-// HasKept reports whether the actor can read a device's last commit in a document, if the index names one.
-func (by Actor) HasKept(core *crdt.Doc, device commit.Author) bool {
-	return !by.lacksKept(core, device, lockedIn(core))
+// HasKept reports whether a document has a device's last commit and can read it, if the index names one. That commit may
+// be part of the base. dropped reports whether this device has had a commit, and has compacted it.
+func (l *Listing) HasKept(core *crdt.Doc, device commit.Author, dropped func(doc, id commit.ID) bool) bool {
+	id, isNamed := l.kept(core.ID(), device)
+	switch {
+	case !isNamed:
+		return true
+	case core.Has(id):
+		return !slices.Contains(lockedIn(core), id)
+	case !core.Compacted():
+		return false
+	}
+	return l.precedesHorizon(core, id) || dropped(core.ID(), id)
 }

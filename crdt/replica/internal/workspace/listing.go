@@ -11,7 +11,6 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
 // An index's content has these keys. Every writer can set them, so no role depends on them, and a value of another type
@@ -19,7 +18,7 @@ import (
 //
 //	docs/ID/name         the document's name, if it has one
 //	docs/ID/merged       the document into which it was merged
-//	kept/ID/DEVICE       the device's last commit in the document, as its remover had it
+//	kept/ID/DEVICE       the last commit in the document of a device that leaves
 //	kept/ID/COMMIT       the generation of that commit; release 0.5.0 enters none
 //	$p2pnode.trash/ID    the document's Deletion
 //	$p2pnode.seen/ID     what its deleter had of it: see Seen
@@ -255,68 +254,34 @@ func Unlist(tx *crdt.Tx, doc commit.ID) { tx.Map(keyDocs).Remove(doc.String()) }
 type Work struct {
 	doc, last commit.ID
 	gen       uint64 // of last
-	device    commit.Author
-	role      commit.Role // of the device in the document
 }
 
-// WorkOf returns the work in a document that the removal or demotion of some devices is to keep.
-func WorkOf(core *crdt.Doc, leaving roster.List) (list []Work) {
-	last := make(map[commit.Author]Work)
+// WorkOf returns the work of a device in a document: none, or its last commit that is not locked.
+func WorkOf(core *crdt.Doc, device commit.Author) (list []Work) {
 	locked := make(map[commit.ID]bool)
 	for _, id := range lockedIn(core) {
 		locked[id] = true
 	}
 	for id, gen := range core.Gens() {
-		if author, _ := core.AuthorOf(id); leaving.Has(author) && !locked[id] {
-			last[author] = Work{doc: core.ID(), last: id, gen: gen, device: author}
-		}
-	}
-	for _, m := range leaving {
-		if w, ok := last[m.Card.Device]; ok {
-			w.role = core.Role(w.device)
-			list = append(list, w)
+		if author, _ := core.AuthorOf(id); author == device && !locked[id] {
+			list = append(list[:0], Work{doc: core.ID(), last: id, gen: gen})
 		}
 	}
 	return list
 }
 
-// LocksWork reports whether WorkOf leaves out a commit, because it waits for a key.
-func LocksWork(core *crdt.Doc, leaving roster.List) bool {
-	return slices.ContainsFunc(lockedIn(core), func(id commit.ID) bool {
-		author, _ := core.AuthorOf(id)
-		return leaving.Has(author)
-	})
-}
-
-// Keep enters work in an index, in place of the earlier entries about these devices, which a writer may have forged.
-// But a reader's entry is that of its demotion, and may name work that has yet to arrive. It stays unless the demotion
-// has reached the document.
-func (l *Listing) Keep(tx *crdt.Tx, leaving roster.List, work []Work) {
-	type place struct{ doc, device string }
-	isDemoted := make(map[place]bool)
-	for _, w := range work {
-		isDemoted[place{w.doc.String(), w.device.String()}] = w.role < commit.Write
-	}
-
-	stays := make(map[place]bool)
+// Keep enters a device's work in an index, in place of the earlier entries about it, which a writer may have forged.
+func (l *Listing) Keep(tx *crdt.Tx, device commit.Author, work []Work) {
 	for doc, entries := range l.allKept() {
-		for _, m := range leaving {
-			at := place{doc, m.Card.Device.String()}
-			last, _ := mapOf(entries)[at.device].(string)
-			_, hasGeneration := mapOf(entries)[last].(int64) // without one, a compacted commit would be awaited for ever
-			stays[at] = m.Role < commit.Write && hasGeneration && !isDemoted[at]
-			if _, ok := parseID(last); ok && !stays[at] {
-				tx.Map(keyKept).Map(doc).Remove(last)
-				tx.Map(keyKept).Map(doc).Remove(at.device)
-			}
+		last, _ := mapOf(entries)[device.String()].(string)
+		if _, ok := parseID(last); ok {
+			tx.Map(keyKept).Map(doc).Remove(last)
+			tx.Map(keyKept).Map(doc).Remove(device.String())
 		}
 	}
-
 	for _, w := range work {
-		if at := (place{w.doc.String(), w.device.String()}); !stays[at] {
-			entry := tx.Map(keyKept).Map(at.doc)
-			entry.Set(at.device, w.last.String())
-			entry.Set(w.last.String(), int64(w.gen))
-		}
+		entry := tx.Map(keyKept).Map(w.doc.String())
+		entry.Set(device.String(), w.last.String())
+		entry.Set(w.last.String(), int64(w.gen))
 	}
 }

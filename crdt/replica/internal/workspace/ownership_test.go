@@ -88,7 +88,7 @@ func TestFirstCommitAloneIsHeld(t *testing.T) {
 		t.Errorf("without a stamp: %v", err)
 	}
 
-	w.follow(manager, manager.identity, core, false)
+	w.follow(manager, manager.identity, core)
 	w.write(manager, doc)
 	w.sync(manager, bob, doc, math.MaxInt)
 	if !slices.ContainsFunc(w.edits, func(e edit) bool { return bob.docs[doc].View()[e.key] != nil }) {

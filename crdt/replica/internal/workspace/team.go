@@ -213,16 +213,3 @@ func IsStamped(author commit.Author, a *commit.Amendment) bool {
 	prefix, _ := stampOf(&authority.Entry{Author: author, Amendment: a})
 	return prefix != ""
 }
-
-// LetsWrite reports whether a device may write, or was given that right after the index had so many amendments. Either
-// makes all its earlier edits valid.
-func (t *Team) LetsWrite(device commit.Author, amendments int) bool {
-	gives := func(g commit.Grant) bool { return g.Card.Device == device && g.Role >= commit.Write }
-	for i := amendments + 1; i < t.amendments.Len(); i++ {
-		e := t.amendments.Entry(i)
-		if t.view.Power(i) >= commit.Manage && e.Past().Has(amendments) && slices.ContainsFunc(e.Grants, gives) {
-			return true
-		}
-	}
-	return t.Role(device) >= commit.Write
-}

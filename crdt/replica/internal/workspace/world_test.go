@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
+	"github.com/p2pnode/p2pnode/crdt/internal/inspect"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 )
 
@@ -31,11 +32,12 @@ func identityOf(name string, person commit.Person) identity {
 
 type device struct {
 	identity
-	docs    map[commit.ID]*crdt.Doc // with the index
-	team    *Team                   // nil without the index
-	reviews map[commit.ID]*Review
-	side    int  // of the partition
-	rogue   bool // it has ignored the rules
+	docs     map[commit.ID]*crdt.Doc // with the index
+	team     *Team                   // nil without the index
+	reviews  map[commit.ID]*Review
+	accepted []edit
+	side     int  // of the partition
+	rogue    bool // it has ignored the rules
 }
 
 // world is one history.
@@ -144,9 +146,37 @@ func (w *world) receive(d *device, doc commit.ID, ids []commit.ID) {
 	if d.docs[doc] == nil {
 		w.open(d, crdt.New(doc, d.Device, w))
 	}
-	w.apply(d.docs[doc], ids)
+	core := d.docs[doc]
+	before := headsOf(core)
+	w.apply(core, ids)
+	w.repeat(d, core, before)
 	w.noteTeam(d)
-	w.store(d.docs[doc].Supply(d.key, 0))
+	w.store(core.Supply(d.key, 0))
+	w.noteAccepted(d, core)
+}
+
+// repeat has a device keep the edits that it had accepted before some commits arrived.
+func (w *world) repeat(d *device, core *crdt.Doc, before []commit.ID) {
+	if w.mistake == ignoreAccepted {
+		return
+	}
+	if edits := must(core.RepeatAccepted(before...)); len(edits) > 0 {
+		w.log("%s repeats %d edits in %d", d.name, len(edits), w.number(core.ID()))
+		w.store(core.Seal(d.key, 0))
+	}
+}
+
+// noteAccepted records the edits that have their effect for a writer or keeper.
+func (w *world) noteAccepted(d *device, core *crdt.Doc) {
+	if me, _ := roster.Of(core).Find(d.Device); me.Role < commit.Write && !me.Keeper {
+		return
+	}
+	void := inspect.Void(core)
+	for _, e := range w.edits {
+		if core.Has(e.id) && !slices.Contains(void, e.id) && !slices.Contains(d.accepted, e) {
+			d.accepted = append(d.accepted, e)
+		}
+	}
 }
 
 func (w *world) noteTeam(d *device) {
@@ -244,8 +274,8 @@ func (w *world) changeTeam(d *device, a crdt.Amendment) commit.ID {
 }
 
 // follow makes a device's amendments of a copy, signed by itself or by the recovery key.
-func (w *world) follow(d *device, signer identity, core *crdt.Doc, force bool) {
-	by := Actor{Device: d.Device, Signer: signer.Device, Listing: ListingOf(d.docs[w.index]), Force: force || w.mistake == ignoreKept}
+func (w *world) follow(d *device, signer identity, core *crdt.Doc) {
+	by := Actor{Device: d.Device, Signer: signer.Device}
 	amend := func(a crdt.Amendment) error { _, err := w.amend(signer, core, a); return err }
 	a, ok := w.review(d, core).Next(core, by)
 	if ok && w.mistake == none {
@@ -257,7 +287,7 @@ func (w *world) follow(d *device, signer identity, core *crdt.Doc, force bool) {
 }
 
 // settle uses the recovery key on the owner's copy, if that needs it.
-func (w *world) settle(doc commit.ID, force bool) {
+func (w *world) settle(doc commit.ID) {
 	owner := w.devices[0]
 	own := owner.docs[doc]
 	if own == nil || w.review(owner, own).Need() != NeedKey {
@@ -269,7 +299,7 @@ func (w *world) settle(doc commit.ID, force bool) {
 	core := must(crdt.Restore(must(own.Snapshot()), must(own.Heads()), w.recovery.Device, w))
 	check(core.Unlock(w.recovery.key))
 	core.Hold(func() error { return w.review(owner, core).Hold(owner.Device) })
-	w.follow(owner, w.recovery, core, force)
+	w.follow(owner, w.recovery, core)
 	w.receive(owner, doc, lacking(core, own))
 }
 
@@ -292,20 +322,6 @@ func (w *world) createFor(d *device, team *Team) commit.ID {
 	w.log("%s creates %d", d.name, w.number(id))
 	w.receive(d, id, []commit.ID{id, w.store(blocks[1], head, nil)})
 	return id
-}
-
-// keepWork enters the last commits of some devices in the index.
-func (w *world) keepWork(d *device, leaving roster.List) {
-	var work []Work
-	for _, doc := range w.docs {
-		if core := d.docs[doc]; core != nil {
-			work = append(work, WorkOf(core, leaving)...)
-		}
-	}
-	if index := d.docs[w.index]; len(work) > 0 {
-		l := ListingOf(index)
-		w.edit(d, index, func(tx *crdt.Tx) { l.Keep(tx, leaving, work) })
-	}
 }
 
 // kill leaves a device only what it has on disk.

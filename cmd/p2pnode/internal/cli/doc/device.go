@@ -1,7 +1,6 @@
 package doc
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"os"
@@ -130,16 +129,12 @@ func deviceUnlinkCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			stop := a.showCatchUp(cmd.Context(), b)
 			u, err := b.UnlinkDevice(cmd.Context(), key)
-			stop()
 			if err != nil {
 				return err
 			}
-			a.noteUnsynced(u.Unsynced)
 			a.noteMissing(u.Missing)
-			err = a.Result(u, func() error { return a.printUnlinked(u, key) })
-			return cmp.Or(err, unfetched(u.Unfetched))
+			return a.Result(u, func() error { return a.printUnlinked(u, key) })
 		})
 	cmd.Long = "Unlink a device, given by its name or key. It gets no further documents, and is removed from those in\n" +
 		"which this device has a higher role. The others are listed as \"remains\": a manager, an owner or the\n" +

@@ -50,6 +50,7 @@ func (a *app) docNew(use, short string, args cobra.PositionalArgs, f func(cmd *c
 // noteRecoverable says how to get back work that a removal has taken out of a document, and how to edit it again.
 func (a *app) noteRecoverable(d control.Doc) {
 	a.noteLostWork(d)
+	a.noteLateWork(d.LateWork)
 	a.noteUnconfirmed(d)
 	fork := "fork"
 	if d.Private {

@@ -1,7 +1,6 @@
 package doc
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -78,9 +77,7 @@ func (a *app) docInvite(ctx context.Context, b *env.Backend, doc, card string, o
 	if err := route.Apply(ctx, b); err != nil {
 		return err
 	}
-	stop := a.showCatchUp(ctx, b)
 	t, err := b.InviteCard(ctx, doc, card, o)
-	stop()
 	if err != nil {
 		return err
 	}
@@ -98,9 +95,7 @@ func docRoleCommand(a *app) *cobra.Command {
 			if args[2] == "none" {
 				return env.Usage("none is not a role; to remove a member: p2pnode doc revoke NAME MEMBER")
 			}
-			stop := a.showCatchUp(cmd.Context(), b)
 			e, err := b.SetRole(cmd.Context(), args[0], args[1], args[2])
-			stop()
 			return a.edited(e, err)
 		})
 	cmd.Long = "Change the role of a person, on all their devices. MEMBER is the key of the person or of a device, as\n" +
@@ -111,35 +106,31 @@ func docRoleCommand(a *app) *cobra.Command {
 
 func revokeFlags(flags *pflag.FlagSet, o *control.RevokeOptions) {
 	flags.BoolVar(&o.Device, "device", false, "remove only the named device, not the other devices of its person")
-	flags.StringArrayVar(&o.Cut, "cut", nil, "void what the member did after this `COMMIT` (repeatable)")
+	flags.StringArrayVar(&o.Cut, "cut", nil, "discard what the member did after this `COMMIT` (repeatable)")
 }
 
 func docRevokeCommand(a *app) *cobra.Command {
 	var o control.RevokeOptions
 	cmd := a.docAt(env.Writes(), "revoke NAME MEMBER", "Remove a person from a private document, and replace its key", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
-			stop := a.showCatchUp(cmd.Context(), b)
 			r, err := b.Revoke(cmd.Context(), args[0], args[1], o)
-			stop()
 			if err != nil {
 				return err
 			}
 			if !b.Online {
 				a.Note("no daemon is running; the other members learn of the removal when it starts: p2pnode daemon")
 			}
-			a.noteUnsynced(r.Unsynced)
 			a.noteMissing(r.Missing)
-			err = a.Result(r, func() error { return a.printRemoval(r) })
-			return cmp.Or(err, unfetched(r.Unfetched))
+			return a.Result(r, func() error { return a.printRemoval(r) })
 		})
 	cmd.Long = "Remove a person from a private document, with all their devices. MEMBER is as in \"p2pnode doc role\".\n" +
 		"Only a higher role can remove a member, and only the recovery key an owner. The person keeps what\n" +
 		"they have, but cannot read what a member writes after hearing of the removal. Open tickets are cancelled.\n\n" +
-		"The person's edits that this node lacks become void, so the command first fetches those that online\n" +
-		"members have. If some do not arrive, it still removes the person, says so, and exits with 3.\n" +
+		"The person's edits stay if a remaining writer or keeper has accepted them, even one that is away now.\n" +
+		"\"p2pnode doc ls\" tells of such late work. The command first fetches what online readers and the person have.\n" +
 		"It fetches their attachments for up to 30 seconds, and names those that are still missing.\n" +
 		"It prints a line for each removed device, and for each member whom one of them had invited. Those\n" +
-		"members stay. For a stolen device, --cut also voids its edits and invitations after a commit."
+		"members stay. --cut discards the edits and invitations after a commit, also of a member removed before."
 	revokeFlags(cmd.Flags(), &o)
 	return cmd
 }

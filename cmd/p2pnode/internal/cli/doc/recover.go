@@ -98,9 +98,9 @@ func docRecoverCommand(a *app) *cobra.Command {
 			"member or keeper at --from. DOC is the document's ID, any old ticket of it, or the name of a copy that\n" +
 			"is here, as after \"p2pnode doc import\". Without DOC, the command only lists the IDs of the documents\n" +
 			"at --from that have this key.\n\n" +
-			"The command first catches up with the members and keepers that answer, also without a daemon. Work of\n" +
-			"the lost device that none of them has sent becomes void: see \"p2pnode doc reapply\". This device needs\n" +
-			"a key of its own, so restore a backup without --key.\n\n" +
+			"The command first catches up with the members and keepers that answer, also without a daemon. Absent\n" +
+			"writers and keepers bring the lost device's edits when they return. For its other work, see\n" +
+			"\"p2pnode doc reapply\". This device needs a key of its own, so restore a backup without --key.\n\n" +
 			"For a stolen device, --cut voids its edits, invitations and removals after a commit. To find that\n" +
 			"commit, recover first, read \"p2pnode doc log\", and repeat the command with --lost and --cut.",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -194,8 +194,8 @@ func (a *app) noteRecovery(r control.Recovery) {
 	case len(r.Removed) == 0:
 		a.Note("nobody was removed; a lost device that has this device's key still reads the document")
 	case r.Reached == 0 || len(r.Unreached) > 0:
-		a.Note("%s, so the recovery voids any edits, invitations and removals of the lost device that this copy lacks, and members "+
-			"whom it had removed may read again; once such work turns up, apply it again: p2pnode doc reapply %s", silent, r.Doc.ID)
+		a.Note("%s, so the recovery voids any invitations and removals of the lost device that this copy lacks, and members whom it had "+
+			"removed may read again; its edits return with the writers and keepers that have them; once other work turns up, apply it again: p2pnode doc reapply %s", silent, r.Doc.ID)
 	}
 	for _, device := range r.Unlinked {
 		a.Note("unlinked the lost device %s", device)
@@ -256,9 +256,10 @@ func docReapplyCommand(a *app) *cobra.Command {
 			}
 			return a.Result(w, func() error { return a.printRemoval(control.Removal{Removed: w.Removed}) })
 		})
-	cmd.Long = "A recovery voids the work of the lost device that it has not seen. When such work turns up, an owner\n" +
-		"applies its edits and removals again with this command. The lost device stays removed, and its\n" +
-		"invitations are only listed. Run the command on one device. A workspace stands for all its documents.\n\n" +
+	cmd.Long = "A recovery voids the work of the lost device that it has not seen. The writers and keepers that have its\n" +
+		"edits repeat them unasked. With this command an owner applies its removals again, and the edits that nobody\n" +
+		"has repeated, as when only a reader had them. The lost device stays removed, and its invitations are only\n" +
+		"listed. A workspace stands for all its documents.\n\n" +
 		"After a theft, review the void commits in \"p2pnode doc log\" first. To reject them, repeat\n" +
 		"\"p2pnode doc recover\" with --lost and --cut."
 	cmd.Flags().StringVar(&file, "key-file", "", "open work that only keepers or readers had with the recovery key in this `FILE` (- for standard input)")

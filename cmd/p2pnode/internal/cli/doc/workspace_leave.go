@@ -42,9 +42,7 @@ func workspaceTakeOverCommand(a *app) *cobra.Command {
 			if key == "" {
 				return env.Usage("--key-file is missing: only the recovery key replaces an owner")
 			}
-			stop := a.showCatchUp(cmd.Context(), b)
 			r, err := b.TakeOverWorkspace(cmd.Context(), args[0], args[1], key)
-			stop()
 			if err != nil {
 				return err
 			}

@@ -30,7 +30,7 @@ func workspaceMemberCommands(a *app) []*cobra.Command {
 		forIndex(docRecoverCommand(a), "recover [WORKSPACE] --key-file FILE", "Replace the lost or stolen owner of a workspace",
 			"Make this device an owner of a workspace and of all its documents, as \"p2pnode doc recover\" does for\n"+
 				"one. \"p2pnode workspace status\" then lists the documents that it could not fetch. Once a member is back,\n"+
-				"\"p2pnode doc reapply WORKSPACE --key-file FILE\" gets those, and the lost device's last work."),
+				"\"p2pnode doc reapply WORKSPACE --key-file FILE\" gets those, and the lost device's last removals."),
 		workspaceRevokeCommand(a), workspaceStatusCommand(a), workspaceSettleCommand(a),
 	}
 }
@@ -56,12 +56,10 @@ func (a *app) withKeyFile(use, short string, count int, f func(cmd *cobra.Comman
 }
 
 func workspaceRevokeCommand(a *app) *cobra.Command {
-	var device bool
+	var o control.RevokeOptions
 	cmd := a.withKeyFile("revoke WORKSPACE MEMBER", "Remove a person from all documents", 2,
 		func(cmd *cobra.Command, b *env.Backend, args []string, key string) error {
-			stop := a.showCatchUp(cmd.Context(), b)
-			r, err := b.RevokeInWorkspace(cmd.Context(), args[0], args[1], key, device)
-			stop()
+			r, err := b.RevokeInWorkspaceWith(cmd.Context(), args[0], args[1], key, o)
 			if err != nil {
 				return err
 			}
@@ -70,8 +68,10 @@ func workspaceRevokeCommand(a *app) *cobra.Command {
 	cmd.Long = "Remove a person from all documents, as \"p2pnode doc revoke\" does for one. Only the recovery key, on an\n" +
 		"owner's device, takes away the documents that the person owns: see \"p2pnode workspace ownership\".\n\n" +
 		"The command ends as \"p2pnode workspace status\" does. A pending document takes no edits on devices that\n" +
-		"know of the removal, so the person reads nothing new there either."
-	cmd.Flags().BoolVar(&device, "device", false, "remove only the named device, not the other devices of its person")
+		"know of the removal, so the person reads nothing new there either.\n\n" +
+		"--cut takes commits of the workspace and of any of its documents, as \"p2pnode doc log\" prints them. In a\n" +
+		"document with none of them, it discards the edits that the person's first removal had not seen."
+	revokeFlags(cmd.Flags(), &o)
 	return cmd
 }
 
@@ -80,10 +80,9 @@ func (a *app) removedFrom(b *env.Backend, workspace string, r control.WorkspaceR
 	if !b.Online {
 		a.Note("no daemon is running; the other members learn of the removal when it starts: p2pnode daemon")
 	}
-	a.noteUnsynced(r.Unsynced)
 	a.noteMissing(r.Missing)
 	err := a.Result(r, func() error { return cmp.Or(a.printRemoval(r.Removal), a.printPending(r.WorkspaceStatus)) })
-	return cmp.Or(err, unfetched(r.Unfetched), incomplete(workspace, r.WorkspaceStatus))
+	return cmp.Or(err, incomplete(workspace, r.WorkspaceStatus))
 }
 
 func workspaceStatusCommand(a *app) *cobra.Command {
@@ -102,15 +101,13 @@ func workspaceSettleCommand(a *app) *cobra.Command {
 	var force bool
 	cmd := a.withKeyFile("settle WORKSPACE", "Pass all changes of members on to the documents now", 1,
 		func(cmd *cobra.Command, b *env.Backend, args []string, key string) error {
-			stop := a.showCatchUp(cmd.Context(), b)
 			s, err := b.SettleWorkspace(cmd.Context(), args[0], key, force)
-			stop()
 			return a.settled(args[0], s, err)
 		})
 	cmd.Long = "Catch up with the connected members, give all documents the workspace's members, and end as\n" +
 		"\"p2pnode workspace status\" does. The daemon does all this by itself, but has no recovery key.\n\n" +
-		"--force gives up on a device that is gone for good. It voids the edits of a removed member that only\n" +
-		"that device had. With the recovery key, it also undoes any removal that this node has not heard of."
+		"--force gives up on a device that is gone for good. It takes the part of a document that has arrived\n" +
+		"for the whole. With the recovery key, it also undoes any removal that this node has not heard of."
 	cmd.Flags().BoolVar(&force, "force", false, "stop waiting for commits that will never arrive")
 	return cmd
 }
@@ -121,6 +118,7 @@ func (a *app) settled(workspace string, s control.WorkspaceStatus, err error) er
 		return err
 	}
 	a.noteLostWork(control.Doc{ID: workspace, LostWork: s.LostWork})
+	a.noteLateWork(s.LateWork)
 	err = cmp.Or(a.Result(s, func() error { return a.printPending(s) }), voided(s.VoidRemovals), incomplete(workspace, s))
 	if e := unconfirmed(workspace, s.Unconfirmed); e != nil && err == nil {
 		return e
@@ -174,9 +172,6 @@ func incomplete(workspace string, s control.WorkspaceStatus) error {
 	case replica.NeedCopy:
 		hint = fmt.Sprintf("a demotion or removal has voided the document's entry; save its content: p2pnode doc fork --private %[1]s NEW; "+
 			"then: p2pnode doc forget %[1]s", s.Pending[0].ID)
-	case replica.NeedWork:
-		hint = "a removed member's last edits may be void; once all devices are online: p2pnode workspace settle WORKSPACE; " +
-			"if the document stays, make the member a writer, settle, and repeat the change; to give the edits up, settle with --force"
 	case replica.NeedFetch:
 		hint = "keep the daemon running; after a recovery: p2pnode workspace settle WORKSPACE --key-file FILE; " +
 			"to give up a document that no member has: p2pnode workspace unlist WORKSPACE NAME"
