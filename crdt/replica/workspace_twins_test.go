@@ -316,3 +316,19 @@ func TestTwinsReturnIfTheirPageIsDeletedMeanwhile(t *testing.T) {
 		o.ann.merges("b [b] 1, 0 conflicts")
 	})
 }
+
+func TestARepeatedMergeOfARemovedMemberCountsOnce(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		offline(o.ann, o.bob, o.cem)
+		o.cem.merges("b/a [b a] 2, 0 conflicts")
+		o.cem.carry(ids[0], o.bob)
+		o.ann.dismiss(o.cem, &o.key)
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+
+		online(o.ann, o.bob)
+		moment()
+		o.bob.hasTwins(0)
+		o.bob.merges("b/a [b a] 2, 0 conflicts")
+	})
+}
