@@ -31,7 +31,7 @@ type adoption struct {
 	// isNew means that the repo has no content of its own, which other settings would cut off from its peers.
 	isNew bool
 
-	incomplete error // a file that the settings name is missing
+	incomplete error // a denylist that the settings name is missing
 }
 
 // holdsNothing reports whether a repo has neither roots nor documents. Blocks do not count, since an interrupted
@@ -133,9 +133,8 @@ func (d *adoption) needsKey(saved node.SavedSettings, here *config.Config) (bool
 func (d *adoption) takeKey(saved node.SavedSettings) error {
 	if saved.PSK == nil {
 		name := cmp.Or(saved.PSKFile, restoredKeyName)
-		d.incomplete = &control.Error{Code: control.CodePartial,
-			Message: "the content is of a private network, and the backup lacks its key " + env.Display(name),
-			Hint:    "no daemon starts without it; copy it from another member, and name it: p2pnode config set psk_file FILE"}
+		d.Warn("the content is of a private network, and the backup lacks its key %s, without which no daemon starts; "+
+			"copy it from another member, and name it: p2pnode config set psk_file FILE", env.Display(name))
 		return d.save("psk_file", name)
 	}
 
