@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -76,10 +77,20 @@ func (n *Node) reportBackupDecay() {
 	}
 }
 
-// hideStrays keeps an interrupted backup, or a repo that was copied over another, from serving private blocks.
-func (n *Node) hideStrays(ctx context.Context) error {
-	if n.disk == nil {
+// distrustMixed keeps an interrupted backup, or a repo that was copied over another, from serving private blocks. Its
+// state cannot know of later shares, nor of later withdrawals.
+func (n *Node) distrustMixed(ctx context.Context) error {
+	if n.disk == nil || !n.folder.Mixed() {
 		return nil
 	}
-	return backup.HideStrays(ctx, n.folder, n.collector, n.access, n.takesWrites())
+
+	paused, err := n.shares.PauseAll(ctx, n.takesWrites())
+	if err != nil {
+		return fmt.Errorf("pause the tickets of a repo that was copied over another: %w", err)
+	}
+	if paused > 0 {
+		n.log.Warn("this repo was copied over another, so its tickets are paused; end the withdrawn ones with p2pnode shares rm, "+
+			"and then run p2pnode shares resume --all", "shares", paused)
+	}
+	return backup.HideStrays(ctx, n.folder, n.collector, n.access, n.takesWrites()) // last, since it ends Mixed
 }

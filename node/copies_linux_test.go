@@ -175,6 +175,31 @@ func TestAPinAfterARollbackPublishesNoLostShare(t *testing.T) {
 	}
 }
 
+func TestARollbackRevivesNoTicket(t *testing.T) {
+	ctx, older := t.Context(), t.TempDir()
+	dir, _, _ := repoWithPin(t)
+	n := online(t, node.Options{Repo: dir})
+	root := parsed(t, shared(t, n, []byte("salary"), node.ShareOptions{})).Root
+	listen, _, _ := strings.Cut(n.Addrs()[0], "/p2p/")
+	text := must.Get(n.Ticket(ctx, root))
+	must.Succeed(t, n.Close())
+	copyOver(t, dir, older)
+
+	n = mustOpen(t, dir)
+	must.Succeed(t, n.Unshare(ctx, root))
+	must.Succeed(t, n.Close())
+	copyOver(t, older, dir)
+	must.Succeed(t, mustOpen(t, dir).Close()) // the pause must outlast the first start
+
+	n = online(t, node.Options{Repo: dir, Listen: []string{listen}})
+	guest := online(t, node.Options{})
+	if _, err := receive(t, guest, text); !errors.Is(err, node.ErrPaused) {
+		t.Errorf("fetch by the withdrawn ticket: got %v, want ErrPaused", err)
+	}
+	must.Succeed(t, n.ResumeShare(ctx, root))
+	mustReceive(t, guest, text, []byte("salary"))
+}
+
 func TestAbandonedCopiesOfAStateAreRemoved(t *testing.T) {
 	dir, _, _ := repoWithPin(t)
 	temp := t.TempDir()

@@ -144,7 +144,8 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.distrustMembers(ctx); err != nil { // before the next call ends Mixed
 		return nil, err
 	}
-	if err := n.hideStrays(ctx); err != nil {
+	n.provider = dht.NewPromises(n.state) // until the DHT takes over; a change of roots withdraws records
+	if err := n.distrustMixed(ctx); err != nil {
 		return nil, err
 	}
 	if err := n.startCollector(ctx); err != nil {
@@ -152,7 +153,6 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	}
 
 	if o.Offline {
-		n.provider = dht.NewPromises(n.state)
 		n.prepareDocs(key, o)
 		if err := errors.Join(n.openNames(ctx, key, o), n.openWebLinks(ctx)); err != nil {
 			return nil, err

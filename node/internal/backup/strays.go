@@ -14,12 +14,8 @@ import (
 )
 
 // HideStrays labels the blocks of a mixed repo or backup that no root gives an audience, since its state cannot know which of
-// them are private. It does nothing in any other repo. Unless save is true, the labels are in memory only.
+// them are private. Unless save is true, the labels are in memory only.
 func HideStrays(ctx context.Context, folder *repo.Repo, collector *retain.Collector, labels *access.Blocks, save bool) error {
-	if !folder.Mixed() {
-		return nil
-	}
-
 	roots, _ := collector.Roots(ctx) // without them all blocks get a label
 	var known []cid.Cid
 	for _, r := range roots {

@@ -9,8 +9,8 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 )
 
-// A backup cannot know which of its tickets were withdrawn after it was made. So a ticket that a restore adds is paused:
-// it keeps its share's blocks, and can expire or be withdrawn, but lets nobody read until the owner resumes it.
+// A backup cannot know which of its tickets were withdrawn after it was made. So a ticket that a restore adds, or that a
+// rollback brings back, is paused: it keeps its share's blocks, and can expire or be withdrawn, but lets nobody read until the owner resumes it.
 
 // Paused reports whether any of the share's tickets is paused.
 func (s Share) Paused() bool { return slices.ContainsFunc(s.Tickets, isPaused) }
@@ -25,6 +25,32 @@ func (s *Set) asRestored(ctx context.Context, x Share) Share {
 		x.Tickets[i].Paused = !slices.ContainsFunc(here.Tickets, func(h Ticket) bool { return h.Secret == t.Secret && !h.Paused })
 	}
 	return x
+}
+
+// PauseAll pauses every ticket, and returns how many shares it has changed. Unless save is true, the records stay as they
+// are, and only Options.Changed hears of it.
+func (s *Set) PauseAll(ctx context.Context, save bool) (changed int, _ error) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	for _, r := range s.ledger.Legible(ctx) {
+		old := r.share()
+		x := s.withValidTickets(old)
+		if !slices.ContainsFunc(x.Tickets, func(t Ticket) bool { return !t.Paused }) {
+			continue
+		}
+
+		x.Tickets = slices.Clone(x.Tickets)
+		for i := range x.Tickets {
+			x.Tickets[i].Paused = true
+		}
+		if !save {
+			s.o.Changed(x)
+		} else if err := s.write(ctx, old, x); err != nil {
+			return changed, err
+		}
+		changed++
+	}
+	return changed, nil
 }
 
 // Resume ends the pause of all tickets of a share, and returns the share.

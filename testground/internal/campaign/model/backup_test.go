@@ -246,6 +246,7 @@ func (m *member) rollBack(b *backup, dir string) {
 		m.adopt(t, g)
 	}
 	m.replaceRepo(dir)
+	m.resumeShares(m.node) // those of an interrupted backup are paused
 	m.confirmMembers()
 }
 

@@ -39,9 +39,9 @@ func (tw *twin) withdrawAfterBackup() {
 	tw.collect()
 }
 
-// returnWithTicket has a former holder show the withdrawn tickets to the twin. A rollback revives them, as the manual admits.
+// returnWithTicket has a former holder show the withdrawn tickets to the twin.
 func (tw *twin) returnWithTicket() string {
-	if len(tw.withdrawn) == 0 || tw.rolledBack {
+	if len(tw.withdrawn) == 0 {
 		return "nobody returns"
 	}
 	o := tw.optionsAt("20.6.0.1")

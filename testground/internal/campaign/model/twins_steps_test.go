@@ -272,6 +272,5 @@ func (tw *twin) rollBack() string {
 	must(os.CopyFS(tw.repo, backup), "copy the backup")
 	must(os.Chmod(filepath.Join(tw.repo, "key"), 0o600), "protect the key")
 	tw.start()
-	tw.rolledBack = true
 	return "roll back"
 }

@@ -63,7 +63,6 @@ type twin struct {
 	answers    []string
 
 	isPrivate  bool
-	rolledBack bool
 	withdrawn  []string         // tickets that the private twin has issued
 	unfinished []tickets.Ticket // that it has received
 }

@@ -153,7 +153,7 @@ func (a *app) getOpened(ctx context.Context, b *env.Backend, t ticket.Ticket, s 
 // confirm tells a ticket's sender that all of ref is written. A path is only a part of the share.
 func confirm(ctx context.Context, b *env.Backend, ref string) {
 	if _, err := cid.Decode(ref); err == nil {
-		_, _ = b.ConfirmDownload(ctx, ref) // the output is complete without it, and an older daemon lacks the route
+		_, _ = b.ConfirmDownload(ctx, ref) // the output is complete without it
 	}
 }
 
