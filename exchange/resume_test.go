@@ -211,7 +211,7 @@ func TestLongLineRepeatsNothing(t *testing.T) {
 	})
 }
 
-// A race between honest senders ends with the loser's current write.
+// A race between honest senders ends in the midst of the loser's write.
 func TestTwoSlowSendersRepeatLittle(t *testing.T) {
 	forShapes(t, 100*time.Millisecond, func(l *badLine, root cid.Cid) {
 		l.start(exchange.Options{})

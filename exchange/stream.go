@@ -200,7 +200,7 @@ type outStream struct {
 
 	// The message that is being written.
 	patience time.Duration   // how long each piece may take
-	unwanted <-chan struct{} // closed when the rest need not be written
+	unwanted <-chan struct{} // closed when the rest need not be written; nil if it always must
 	route    Route
 	left     int // bytes of it that can be overtaken
 }
@@ -213,9 +213,8 @@ func (s *outStream) sendFrames(ctx context.Context, size int, frames ...frame.Fr
 // send calls put, which writes about size bytes. A stream may break while it is idle, so a failure on an old one is
 // retried on a new one. broken then reports that earlier writes may not have arrived.
 func (s *outStream) send(ctx context.Context, size int, put func() error) (broken bool, err error) {
-	s.unwanted = ctx.Done()
 	if s.stream != nil {
-		err := s.attempt(size, put)
+		err := s.attempt(ctx, size, put)
 		broken = err != nil
 		if !broken || s.pool.ordered || errors.Is(err, errOvertaken) || ctx.Err() != nil {
 			return broken, err
@@ -224,7 +223,7 @@ func (s *outStream) send(ctx context.Context, size int, put func() error) (broke
 	if err := s.open(ctx); err != nil {
 		return broken, fmt.Errorf("open stream to %s: %w", s.pool.peer, err)
 	}
-	return broken, s.attempt(size, put)
+	return broken, s.attempt(ctx, size, put)
 }
 
 // open opens a stream to the peer without dialling, and makes the writer for the negotiated protocol.
@@ -264,7 +263,7 @@ func (s *outStream) newStream(ctx context.Context) (network.Stream, error) {
 }
 
 // attempt runs put under a deadline, and gives the stream up if it fails.
-func (s *outStream) attempt(size int, put func() error) error {
+func (s *outStream) attempt(ctx context.Context, size int, put func() error) error {
 	if paths := s.pool.x.o.Paths; paths != nil && s.pool.paced && s.conn == nil {
 		paths.Watch(s.stream.Conn())
 	}
@@ -272,6 +271,12 @@ func (s *outStream) attempt(size int, put func() error) error {
 	if carriesFrames(s.stream) { // a member awaits its answers through an outage, and the transport's backoff after it
 		s.patience = max(s.patience, source.SilenceMax)
 	}
+	s.unwanted = nil
+	if carriesFrames(s.stream) && s.pool.paced {
+		s.unwanted = ctx.Done()
+		defer interruptWrites(ctx, s.stream)()
+	}
+
 	err := put()
 	if errors.Is(err, errOvertaken) || errors.Is(err, errUnwanted) {
 		s.finish() // a reset would also discard the earlier messages that the peer has not read yet
@@ -283,6 +288,21 @@ func (s *outStream) attempt(size int, put func() error) error {
 		return fmt.Errorf("write to %s: %w", s.pool.peer, err)
 	}
 	return nil
+}
+
+// interruptWrites ends a stream's running write when ctx ends, unless stop was called before. On a slow line one piece
+// takes seconds, in which a sender that has lost a race would go on repeating the winner's bytes.
+func interruptWrites(ctx context.Context, stream network.Stream) (stop func()) {
+	interrupted := make(chan struct{})
+	cancel := context.AfterFunc(ctx, func() {
+		stream.SetWriteDeadline(time.Now())
+		close(interrupted)
+	})
+	return func() {
+		if !cancel() {
+			<-interrupted // or it could end the stream's next message
+		}
+	}
 }
 
 // finish closes the stream after its last message. That waits until the peer has confirmed the
@@ -299,9 +319,6 @@ func (s *outStream) Write(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		if s.left > 0 && s.route.Overtaken(s.left) {
 			return n, errOvertaken
-		}
-		if carriesFrames(s.stream) && s.pool.paced && notify.Closed(s.unwanted) {
-			return n, errUnwanted
 		}
 		piece := p[n:min(len(p), n+s.nextPieceSize())]
 		if s.pool.paced {
@@ -331,7 +348,14 @@ func (s *outStream) nextPieceSize() int {
 // writePiece writes some of a piece. Its deadline is no error if the peer has taken bytes at a source's least rate.
 func (s *outStream) writePiece(piece []byte) (int, error) {
 	s.stream.SetWriteDeadline(time.Now().Add(s.path.Timeout(s.patience)))
+	if notify.Closed(s.unwanted) { // only now, since the new deadline has replaced that of interruptWrites
+		return 0, errUnwanted
+	}
+
 	n, err := s.stream.Write(piece)
+	if isTimeout(err) && notify.Closed(s.unwanted) {
+		return n, errUnwanted
+	}
 	if isTimeout(err) && source.TimeAtRateMin(n) >= s.patience {
 		return n, nil
 	}
