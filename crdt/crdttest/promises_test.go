@@ -46,6 +46,11 @@ func (m *team) content(d *device) map[string]any {
 	void := make(map[*node]bool)
 	for _, r := range edits {
 		n := &node{Commit: r.Commit, id: r.head.ID, before: make(map[*node]bool), void: make(map[*node]bool)}
+		for _, parent := range m.of(r.before) { // a revert depends on their generations, and they need not be edits
+			if slices.ContainsFunc(r.Parents, func(p commit.Parent) bool { return p.ID == parent.head.ID }) {
+				n.parents = append(n.parents, &node{Commit: parent.Commit})
+			}
+		}
 		then := m.void(r.before)
 		for i, earlier := range content.commits {
 			if r.before.has(edits[i]) {
