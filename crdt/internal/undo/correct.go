@@ -99,7 +99,9 @@ func (r *reverting) touchCrossed(late, undos []int) {
 // before a horizon. Neither has copied what both had deleted. Two corrections would add up, so the best undo's author makes it.
 func (r *reverting) touchUncopied(late, undos []int) {
 	h, horizon := r.doc.History, r.doc.Rules.Named()
-	isCopying := func(n int) bool { return len(h.Undos[n]) > 0 && slices.Min(h.Undos[n]) <= horizon && !r.doc.IsUpkeep(n) }
+	isCopying := func(n int) bool {
+		return len(h.Undos[n]) > 0 && slices.Min(h.Undos[n]) <= horizon && !r.doc.IsUpkeep(n)
+	}
 	rivals := slices.DeleteFunc(slices.Concat(undos, late), func(n int) bool { return !isCopying(n) })
 
 	for _, undo := range rivals {
