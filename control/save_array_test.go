@@ -18,7 +18,7 @@ func TestConcurrentAssignmentsOfAnArray(t *testing.T) {
 		want     []string // any of them
 	}{
 		"deletion":  {`[1,2,3]`, []string{`[1,2,9]`}, []string{`[2,3]`}, []string{`[2,9]`}},
-		"insertion": {`[1,2,3]`, []string{`[7,8,9]`}, []string{`[1,2,5,3]`}, []string{`[7,8,5,9]`, `[7,5,8,9]`}},
+		"insertion": {`[1,2,3]`, []string{`[7,8,9]`}, []string{`[1,2,5,3]`}, []string{`[7,8,5,9]`}},
 		"front":     {`[1,2,3]`, []string{`[1,2,9]`}, []string{`[0,1,2,3]`}, []string{`[0,1,2,9]`}},
 		"pair":      {`[1,2]`, []string{`[3,4]`}, []string{`[5,6]`}, []string{`[3,4]`, `[5,6]`}},
 		"twice":     {`[1,2]`, []string{`[3,2]`, `[4,2]`}, []string{`[5,6]`}, []string{`[4,6]`, `[5,6]`}},

@@ -58,7 +58,7 @@ func (l List) SpliceAt(version []commit.ID, splices ...Splice) {
 }
 
 // ReplaceAt gives some elements other values, by their indexes in a version; an empty one means the present. Of concurrent
-// replacements of one element only one stays, once a writer has called [Doc.CorrectUndos]. It needs a Tx of [Doc.Transact].
+// replacements of one element only one shows, and a concurrent deletion removes none.
 func (l List) ReplaceAt(version []commit.ID, values map[int]any) {
 	var list []edit.Replacement
 	for _, index := range slices.Sorted(maps.Keys(values)) {

@@ -116,7 +116,7 @@ type Commit struct {
 	Ops     []byte
 	// Envelope replaces Ops in a private document. It is nil in version 1.
 	Envelope *Envelope
-	// Extended marks a commit that may give earlier ones another effect, as OpRevert does. It is encoded as version 4,
+	// Extended marks a commit that may give earlier ones another effect, as OpRevert and OpReplace do. It is encoded as version 4,
 	// which earlier releases refuse whole.
 	Extended bool
 }

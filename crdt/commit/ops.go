@@ -66,8 +66,15 @@ const (
 	OpFrom                // no object; Data: a fork's source, then its heads; after the first commit, the parent whose transaction goes on
 	OpHorizon             // no object; Data: a commit's ID, the document's digest at it, and their signature (SignBase)
 	OpRevert              // no operands; takes away the effect on a Text or List of the commits that OpUndo names: see Commit.Extended
+	OpReplace             // Pos, Data: Count concatenated values, which take the places of a List's: see Commit.Extended
 	codes                 // at most codesMax
 )
+
+// IsExtended reports whether only an extended commit may hold the operation.
+func (c Code) IsExtended() bool { return c == OpRevert || c == OpReplace }
+
+// MakesElements reports whether the operation's Data holds new elements of a Text or List.
+func (c Code) MakesElements() bool { return c == OpInsert || c == OpReplace }
 
 // codesMax is the number of codes that the encoding can hold.
 const codesMax = 16
@@ -87,6 +94,7 @@ type Op struct {
 //	objects   count; for each: parent+1, kind, key length, key
 //	ops       to the end; for each: code + 16 × (object+1), then
 //	          insert: position, length, data; in a list: position, count, length, data
+//	          replace: position, count, length, data
 //	          delete: position, count
 //	          add: delta; in a set: length, data
 //	          set, remove: length, data
@@ -103,7 +111,7 @@ type Ops struct {
 	Document []Op // the operations without an object
 	body     []byte
 	blobs    bool // a value is a Blob
-	reverts  bool // one is an OpRevert
+	extended bool // one needs an extended commit
 }
 
 // All yields the operations. Their Data must not be changed.
@@ -130,8 +138,8 @@ func (o *Ops) Edits() bool {
 
 // CheckFormat returns an error if the operations need another format than their commit has.
 func (o *Ops) CheckFormat(c *Commit) error {
-	if o.reverts && !c.Extended {
-		return fmt.Errorf("parse operations: a revert in a commit of an earlier format: %w", ErrMalformed)
+	if o.extended && !c.Extended {
+		return fmt.Errorf("parse operations: a revert or replacement in a commit of an earlier format: %w", ErrMalformed)
 	}
 	return nil
 }
@@ -196,7 +204,7 @@ func parseOps(data []byte) (*Ops, error) {
 			o.Document = append(o.Document, op)
 		}
 	}
-	o.blobs, o.reverts = check.blobs, check.reverts
+	o.blobs, o.extended = check.blobs, check.extended
 
 	if err := cmp.Or(r.Err(), check.Err()); err != nil {
 		return nil, fmt.Errorf("parse operations: %w: %w", ErrMalformed, err)
@@ -211,10 +219,10 @@ func (o *Ops) reader() *reader {
 // reader decodes operations.
 type reader struct {
 	*pack.Reader
-	objects []Object
-	cursors []int64 // where the last operation in each object has ended
-	blobs   bool    // a value was a Blob
-	reverts bool    // an operation was an OpRevert
+	objects  []Object
+	cursors  []int64 // where the last operation in each object has ended
+	blobs    bool    // a value was a Blob
+	extended bool    // an operation needs an extended commit
 }
 
 // numberMax is the largest position or count. It decides whether a commit is valid, so it holds on every word size.
@@ -246,8 +254,9 @@ func (r *reader) op() Op {
 		return op
 	}
 
+	r.extended = r.extended || op.Code.IsExtended()
 	switch op.Code {
-	case OpInsert, OpDelete:
+	case OpInsert, OpDelete, OpReplace:
 		r.splice(&op, kind)
 	case OpAdd:
 		if kind == Set {
@@ -267,13 +276,11 @@ func (r *reader) op() Op {
 		op.Data = r.Bytes(len(ID{}))
 	case OpHorizon:
 		op.Data = r.Bytes(HorizonSize)
-	case OpRevert:
-		r.reverts = true
 	}
 	return op
 }
 
-// splice reads an insertion or a deletion.
+// splice reads an insertion, a deletion or a replacement.
 func (r *reader) splice(op *Op, kind Kind) {
 	cursor := &r.cursors[op.Object]
 	*cursor = r.pos(*cursor)
@@ -299,7 +306,7 @@ func (r *reader) splice(op *Op, kind Kind) {
 	if op.Count == 0 {
 		r.Fail("empty operation, or invalid UTF-8")
 	}
-	if op.Code == OpInsert {
+	if op.Code != OpDelete {
 		*cursor += int64(op.Count)
 	}
 }
@@ -334,6 +341,8 @@ func (c Code) fits(kind Kind, object int) bool {
 		return object >= 0
 	case OpInsert, OpDelete, OpRevert:
 		return kind == Text || kind == List
+	case OpReplace:
+		return kind == List
 	case OpAdd:
 		return kind == Counter || kind == GrowCounter || kind == Set
 	case OpSet:

@@ -40,7 +40,7 @@ func (w *Writer) Objects() []Object { return w.objects }
 func (w *Writer) Add(op Op) {
 	b := binary.AppendUvarint(w.body, uint64(int(op.Code)+codesMax*(op.Object+1)))
 	switch op.Code {
-	case OpInsert, OpDelete:
+	case OpInsert, OpDelete, OpReplace:
 		// A position is relative to where the object's previous operation has ended, so it is 0 in continued typing.
 		b = binary.AppendVarint(b, int64(op.Pos-w.cursors[op.Object]))
 		w.cursors[op.Object] = op.Pos
@@ -50,7 +50,7 @@ func (w *Writer) Add(op Op) {
 		if op.Code == OpDelete || list {
 			b = binary.AppendUvarint(b, uint64(op.Count))
 		}
-		if op.Code == OpInsert {
+		if op.Code.MakesElements() {
 			b = pack.AppendSized(b, op.Data)
 			if !list {
 				op.Count = utf8.RuneCount(op.Data)

@@ -18,6 +18,7 @@ type leaf struct {
 	right         *leaf // right origin; nil at the end
 	lefts, rights []*leaf
 	deleted       []*node
+	replacements  []*leaf // that have taken its place, in the order of their operations; they are no nodes of the tree
 }
 
 // fugue is one text or list.
@@ -36,8 +37,26 @@ func walk(list []*leaf, siblings []*leaf) []*leaf {
 	return list
 }
 
-// shown are the elements of a version whose insertion is in effect there, and no deletion.
-func (f *fugue) shown(version, void map[*node]bool) []*leaf {
+// place is a leaf of the tree, with those among it and its replacements that are alive: their own commit is in effect,
+// and no deletion.
+type place struct {
+	*leaf
+	alive []*leaf
+}
+
+func (p place) value() string {
+	byRank := func(a, b *leaf) int { return compareRanks(a.node, b.node) }
+	return slices.SortedStableFunc(slices.Values(p.alive), byRank)[len(p.alive)-1].element
+}
+
+func (p place) delete(n *node) {
+	for _, l := range p.alive {
+		l.deleted = append(l.deleted, n)
+	}
+}
+
+// shown are the places of a version that have a living element.
+func (f *fugue) shown(version, void map[*node]bool) (places []place) {
 	reverted := make(map[*node]bool)
 	inEffect := func(n *node) bool { return version[n] && !void[n] && !reverted[n] }
 	for _, n := range slices.Backward(f.reverts) {
@@ -45,9 +64,14 @@ func (f *fugue) shown(version, void map[*node]bool) []*leaf {
 			reverted[target] = reverted[target] || inEffect(n)
 		}
 	}
-	return slices.DeleteFunc(walk(nil, f.roots), func(l *leaf) bool {
-		return !inEffect(l.node) || slices.ContainsFunc(l.deleted, inEffect)
-	})
+
+	isDead := func(l *leaf) bool { return !inEffect(l.node) || slices.ContainsFunc(l.deleted, inEffect) }
+	for _, l := range walk(nil, f.roots) {
+		if alive := slices.DeleteFunc(append([]*leaf{l}, l.replacements...), isDead); len(alive) > 0 {
+			places = append(places, place{l, alive})
+		}
+	}
+	return places
 }
 
 // targets are the commits whose effect a revert of n takes away.
@@ -83,7 +107,7 @@ func (m *model) sequences(void map[*node]bool) map[string][]string {
 				}
 				continue
 			}
-			if o.Code != commit.OpInsert && o.Code != commit.OpDelete && o.Code != commit.OpRevert {
+			if !o.Code.MakesElements() && o.Code != commit.OpDelete && o.Code != commit.OpRevert {
 				continue
 			}
 			path := fmt.Sprint(o.path)
@@ -95,16 +119,16 @@ func (m *model) sequences(void map[*node]bool) map[string][]string {
 	}
 	out := make(map[string][]string)
 	for path, f := range trees {
-		for _, l := range f.shown(m.all(), void) {
-			out[path] = append(out[path], l.element)
+		for _, p := range f.shown(m.all(), void) {
+			out[path] = append(out[path], p.value())
 		}
 	}
 	return out
 }
 
 func (f *fugue) clear(n *node, version, void map[*node]bool) {
-	for _, l := range f.shown(version, void) {
-		l.deleted = append(l.deleted, n)
+	for _, p := range f.shown(version, void) {
+		p.delete(n)
 	}
 }
 
@@ -116,8 +140,18 @@ func (f *fugue) do(o op, version, void map[*node]bool) {
 	}
 	if o.Code == commit.OpDelete {
 		if shown := f.shown(version, void); o.Pos < len(shown) {
-			for _, l := range shown[o.Pos:][:min(o.Count, len(shown)-o.Pos)] {
-				l.deleted = append(l.deleted, o.node)
+			for _, p := range shown[o.Pos:][:min(o.Count, len(shown)-o.Pos)] {
+				p.delete(o.node)
+			}
+		}
+		return
+	}
+	if o.Code == commit.OpReplace {
+		shown := f.shown(version, void)
+		for i, e := range elements(o) {
+			if o.Pos < len(shown)-i {
+				p := shown[o.Pos+i]
+				p.replacements = append(p.replacements, &leaf{element: e, node: o.node})
 			}
 		}
 		return
@@ -148,7 +182,7 @@ func (f *fugue) insert(x *leaf, pos int, version, void map[*node]bool) {
 	all := walk(nil, f.roots)
 	siblings, after := &f.roots, -1
 	if pos > 0 {
-		after = slices.Index(all, shown[pos-1])
+		after = slices.Index(all, shown[pos-1].leaf)
 		siblings = &all[after].rights
 	}
 	for _, l := range all[after+1:] {

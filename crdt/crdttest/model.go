@@ -281,15 +281,18 @@ func (m *model) valueAt(path []step, objects map[string]*object, seqs map[string
 	}
 }
 
+// compareRanks orders commits so that the one whose value wins comes last.
+func compareRanks(a, b *node) int {
+	return cmp.Or(cmp.Compare(a.Gen, b.Gen), slices.Compare(a.Author[:], b.Author[:]), a.id.Compare(b.id))
+}
+
 // value is the value of an object without order.
 func (o *object) value(kind commit.Kind) (any, bool) {
 	sum := new(big.Int)
 	var elements []string
 	var values []any
 	there := o.made
-	slices.SortFunc(o.ops, func(p, q op) int {
-		return -cmp.Or(cmp.Compare(p.node.Gen, q.node.Gen), slices.Compare(p.node.Author[:], q.node.Author[:]), p.node.id.Compare(q.node.id))
-	})
+	slices.SortFunc(o.ops, func(p, q op) int { return compareRanks(q.node, p.node) })
 	for _, p := range o.ops {
 		if p.Code == commit.OpMake {
 			continue

@@ -82,6 +82,10 @@ func (n *network) list(l crdt.List) {
 		l.Delete(pos, n.rng.IntN(min(3, l.Len()-pos+1)))
 		return
 	}
+	if pos < l.Len() && n.rng.IntN(3) > 0 {
+		l.ReplaceAt(nil, map[int]any{pos: n.value(), n.rng.IntN(l.Len()): n.value()})
+		return
+	}
 	l.Insert(pos, n.value(), n.value())
 }
 
@@ -110,6 +114,7 @@ func (l *liar) lie(n *network, r *replica) {
 	if l.rng.IntN(3) == 0 {
 		l.revert(r, c, heads)
 	}
+	c.Extended = l.rng.IntN(8) > 0
 	if l.rng.IntN(6) == 0 {
 		c.Gen += l.rng.Uint64N(1 << 39)
 	}
@@ -142,7 +147,6 @@ func (l *liar) revert(r *replica, c *commit.Commit, heads []crdt.Head) {
 		}
 	}
 	c.Ops = l.ops(targets)
-	c.Extended = l.rng.IntN(8) > 0
 }
 
 // follow makes a commit the parent of c, with its signature if that is among the heads.
@@ -204,7 +208,8 @@ func (l *liar) ops(targets []commit.ID) []byte {
 		case 1:
 			w.Add(commit.Op{Code: commit.OpDelete, Object: text, Pos: pos, Count: 1 + l.rng.IntN(1<<l.rng.IntN(min(40, bits.UintSize-1)))})
 		case 2:
-			w.Add(commit.Op{Code: commit.OpInsert, Object: list, Pos: pos, Count: 2, Data: []byte{1, 2}})
+			code := []commit.Code{commit.OpInsert, commit.OpReplace}[l.rng.IntN(2)]
+			w.Add(commit.Op{Code: code, Object: list, Pos: pos, Count: 2, Data: []byte{1, 2}})
 		case 3:
 			w.Add(commit.Op{Code: commit.OpDelete, Object: list, Pos: pos, Count: 1 + l.rng.IntN(5)})
 		case 4:

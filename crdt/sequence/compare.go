@@ -1,17 +1,10 @@
 package sequence
 
-import "github.com/p2pnode/p2pnode/crdt/causal"
+import (
+	"slices"
 
-// Compare compares the sequence with its state under another Judge. It visits the elements in order, n at a time, and
-// reports whether they are in the sequence and whether they would be in the other. The Judges must agree about all
-// commits before first. The whole log must have been merged.
-func (s *Sequence) Compare(g *causal.Graph, judge, other Judge, first int, visit func(n int, is, would bool)) {
-	w := s.walkBack(g, judge, other, g.Heads(), first)
-	for i := w.tree.first(); i != none; i = w.tree.next(i) {
-		it := &w.items[i]
-		visit(int(it.n), it.isShown(), it.state == present)
-	}
-}
+	"github.com/p2pnode/p2pnode/crdt/causal"
+)
 
 // Part is a run of adjacent elements.
 type Part struct {
@@ -43,7 +36,8 @@ type Run struct {
 	Is, Was bool
 }
 
-// Runs is Parts for one Judge. It takes only as long as following the commits from first on.
+// Runs is Parts for one Judge, but compares places: a replaced element is in both versions. It takes only as long as
+// following the commits from first on.
 func (s *Sequence) Runs(g *causal.Graph, judge Judge, version []int, first int) (runs []Run) {
 	if first >= g.Len() {
 		return []Run{{s.length, true, true}}
@@ -81,36 +75,54 @@ func (w *walker) contrasts(from Judge) (list []Contrast, ok bool) {
 	to, version := w.judge, w.graph.Heads()
 	w.judge = from
 	w.move(version) // after this, neither view splits an item
-	inFrom := make([]bool, len(w.items))
+	inFrom := make([]int32, len(w.items))
 	for i := range w.items {
-		inFrom[i] = w.items[i].state == present
+		inFrom[i] = w.shownIn(int32(i), inVersion)
 	}
 	w.judge = to
 	w.move(version)
 	for i := w.tree.first(); i != none; i = w.tree.next(i) {
-		it := &w.items[i]
-		c := Contrast{N: int(it.n), Is: it.isShown(), From: inFrom[i], To: it.state == present}
-		if !c.Is && !c.From && !c.To {
-			continue
-		}
-		if !c.Is {
-			c.First, ok = w.number(it)
-			if !ok {
-				return nil, false
+		// The three views show different elements only of a slot.
+		is, from, to := w.shownIn(i, inPresent), inFrom[i], w.shownIn(i, inVersion)
+		elements := []int32{is, from, to}
+		for k, e := range elements {
+			if e == nothing || slices.Index(elements, e) < k {
+				continue
 			}
+			c := Contrast{N: int(w.items[i].n), Is: e == is, From: e == from, To: e == to}
+			if !c.Is {
+				if c.First, ok = w.number(e); !ok {
+					return nil, false
+				}
+			}
+			list = append(list, c)
 		}
-		list = append(list, c)
 	}
 	return list, true
 }
 
-// number returns the number of an item's first element. ok is false if the element is older than base and the log has
-// operations before base.
-func (w *walker) number(it *item) (n int, ok bool) {
-	if it.first >= 0 {
-		return int(it.first) + w.origin, true
+// nothing is the number of no element: see newWalker.
+const nothing = -1
+
+// shownIn returns the first element that an item shows on one side, or nothing.
+func (w *walker) shownIn(i int32, in side) int32 {
+	it := &w.items[i]
+	if in == inPresent && !it.isShown() || in == inVersion && it.state != present {
+		return nothing
 	}
-	return int(it.first) + w.origin + 1, w.log.firstOf(w.base+1) == 0 // there is none with -1
+	if s := w.slotOf(i); s != nil {
+		return s.best(in).element
+	}
+	return it.first
+}
+
+// number returns the number by which the log knows an element. ok is false if the element is older than base and the log
+// has operations before base.
+func (w *walker) number(e int32) (n int, ok bool) {
+	if e >= 0 {
+		return int(e) + w.origin, true
+	}
+	return int(e) + w.origin + 1, w.log.firstOf(w.base+1) == 0 // there is none with -1
 }
 
 // backFactor is the multiple of its commits by which a replay is extended when it did not start early enough.
@@ -129,24 +141,29 @@ func (s *Sequence) walkBack(g *causal.Graph, judge, other Judge, version []int, 
 // unless the log has nothing before base.
 func (w *walker) parts() (parts []Part, ok bool) {
 	for i := w.tree.first(); i != none; i = w.tree.next(i) {
-		it := &w.items[i]
-		p := Part{N: int(it.n), Is: it.isShown(), Was: it.state == present}
-		if !p.Is && !p.Was {
+		n, is, was := int(w.items[i].n), w.shownIn(i, inPresent), w.shownIn(i, inVersion)
+		if is != nothing {
+			parts = appendPart(parts, Part{N: n, Is: true, Was: was == is})
+		}
+		if was == nothing || was == is {
 			continue
 		}
-		if !p.Is {
-			p.First, ok = w.number(it)
-			if !ok {
-				return nil, false
-			}
+
+		first, ok := w.number(was)
+		if !ok {
+			return nil, false
 		}
-		if k := len(parts) - 1; k >= 0 && parts[k].joins(p) {
-			parts[k].N += p.N
-		} else {
-			parts = append(parts, p)
-		}
+		parts = appendPart(parts, Part{N: n, Was: true, First: first})
 	}
 	return parts, true
+}
+
+func appendPart(parts []Part, p Part) []Part {
+	if k := len(parts) - 1; k >= 0 && parts[k].joins(p) {
+		parts[k].N += p.N
+		return parts
+	}
+	return append(parts, p)
 }
 
 // joins reports whether o continues p.

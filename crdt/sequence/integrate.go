@@ -58,7 +58,7 @@ func (w *walker) insert(p piece, void bool, sink Sink) {
 
 // extends reports whether x, which belongs right after item i, can become part of it.
 func (w *walker) extends(i int32, x *item) bool {
-	if i == none {
+	if i == none || w.slotOf(i) != nil {
 		return false
 	}
 	it := &w.items[i]

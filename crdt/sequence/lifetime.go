@@ -20,6 +20,8 @@ type Lifetime struct {
 type Absence struct{ From, Until int }
 
 // Lifetimes lists all elements that the sequence has ever had, in order. It replays the whole log.
+//
+// Of the replacements of an element it lists only the one that shows, as an insertion whose commit has deleted the element.
 func (s *Sequence) Lifetimes(g *causal.Graph, judge Judge) (list []Lifetime) {
 	w := newWalker(g, &s.log, judge, -1, s.before)
 	w.follow(g.Len(), nil)
@@ -27,11 +29,12 @@ func (s *Sequence) Lifetimes(g *causal.Graph, judge Judge) (list []Lifetime) {
 	deleted := make([][]int, len(w.items))
 	w.visitDeleted(func(item int32, c int) { deleted[item] = append(deleted[item], c) })
 	flips, validFlips := s.log.flips(nil), s.log.flips(w.void)
-	for i := w.tree.first(); i != none; i = w.tree.next(i) {
-		element, _ := w.number(&w.items[i])
-		for end := element + int(w.items[i].n); element < end; {
+
+	add := func(first, n int32, deleted []int) {
+		element, _ := w.number(first)
+		for end := element + int(n); element < end; {
 			c, _, next := s.Made(element)
-			l := Lifetime{First: element, N: min(next, end) - element, Inserted: c, Deleted: deleted[i]}
+			l := Lifetime{First: element, N: min(next, end) - element, Inserted: c, Deleted: deleted}
 			if l.hasFlipped(flips) {
 				l.Absences = l.absences(flips)
 			}
@@ -41,6 +44,15 @@ func (s *Sequence) Lifetimes(g *causal.Graph, judge Judge) (list []Lifetime) {
 			list = append(list, l)
 			element = next
 		}
+	}
+	for i := w.tree.first(); i != none; i = w.tree.next(i) {
+		it, shown := w.items[i], w.shownIn(i, inPresent)
+		if shown == nothing || shown == it.first {
+			add(it.first, it.n, deleted[i])
+			continue
+		}
+		add(it.first, 1, append(deleted[i], w.commit(shown)))
+		add(shown, 1, nil)
 	}
 	return list
 }
@@ -75,7 +87,7 @@ func (l *Lifetime) hiders(flips map[int][]int) []int {
 	return list
 }
 
-// visitDeleted visits the items that each commit has deleted. It splits an item of which a commit has deleted a part.
+// visitDeleted visits the items that each commit has deleted, but no replacements. It splits an item of which a commit has deleted a part.
 func (w *walker) visitDeleted(visit func(item int32, c int)) {
 	for _, d := range w.deletions {
 		for at, last := d.at, d.at+int64(d.n); at < last; {
@@ -86,6 +98,10 @@ func (w *walker) visitDeleted(visit func(item int32, c int)) {
 				e = d.target + int32(last-next)
 			}
 			for end := e + int32(next-at); e < end; {
+				if o := w.occupants[e]; o != nil && o != o.slot.occupants[0] {
+					e++
+					continue
+				}
 				i := w.isolate(w.itemOf(e), e, end)
 				visit(i, c)
 				e = w.items[i].end()

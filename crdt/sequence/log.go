@@ -15,18 +15,22 @@ const (
 	Delete         // forwards: the position stays, as the following elements move up
 	backspace      // backwards: the position falls by one each time
 	revert         // one operation, without a position: see reversal
+	replace        // forwards, like an insertion: see slot
 )
+
+// makes reports whether each operation of this kind makes an element.
+func (k Kind) makes() bool { return k == Insert || k == replace }
 
 // unknown is the length before a run that was merged by a walker.
 const unknown = -1
 
-// run is a series of operations, each of which continues where the last has ended. Each operation inserts or deletes
-// one element.
+// run is a series of operations, each of which continues where the last has ended. Each operation inserts, deletes or
+// replaces one element.
 type run struct {
 	at      int64 // operations before it in the log
 	pos     int32 // of the first
 	length  int32 // of the sequence before the first, or unknown
-	element int32 // of an insertion, the number of the first
+	element int32 // the number of the first that it makes
 	kind    Kind
 }
 
@@ -43,7 +47,8 @@ type log struct {
 	commits  []commitGroup
 	reverts  []reversal
 	n        int64 // operations
-	elements int   // insertions among them
+	elements int   // that they have made
+	replaces bool  // one is a replacement
 }
 
 // add appends n operations of one kind by commit c.
@@ -55,9 +60,10 @@ func (l *log) add(g *causal.Graph, c int, kind Kind, pos int, n int64) {
 	}
 	l.attribute(c, last, n)
 	l.n += n
-	if kind == Insert {
+	if kind.makes() {
 		l.elements += int(n)
 	}
+	l.replaces = l.replaces || kind == replace
 }
 
 // lastCommit returns the newest commit with an operation, or -1.
@@ -73,8 +79,8 @@ func (l *log) extend(kind Kind, pos int, n int64) bool {
 	r := &l.runs[len(l.runs)-1]
 	size := l.n - r.at
 	switch {
-	case kind == Insert:
-		return r.kind == Insert && int64(pos) == int64(r.pos)+size
+	case kind.makes():
+		return r.kind == kind && int64(pos) == int64(r.pos)+size
 	case r.kind == Delete && pos == int(r.pos):
 		return true
 	case n == 1 && r.kind == Delete && size == 1 && pos == int(r.pos)-1:
@@ -134,10 +140,10 @@ func (l *log) firstOf(c int) int64 {
 
 // commitOfElement is the commit that inserted element e.
 func (l *log) commitOfElement(e int) int {
-	// A deletion has the number of the next insertion, so the last run up to e that is an
-	// insertion has it.
+	// A deletion has the number of the next insertion, so the last run up to e that makes
+	// elements has it.
 	k := sort.Search(len(l.runs), func(k int) bool { return int(l.runs[k].element) > e }) - 1
-	for l.runs[k].kind != Insert {
+	for !l.runs[k].kind.makes() {
 		k--
 	}
 	r := l.runs[k]
@@ -150,7 +156,7 @@ func (l *log) elementOf(i int64) int {
 		return l.elements
 	}
 	k := l.runOf(i)
-	if r := l.runs[k]; r.kind != Insert {
+	if r := l.runs[k]; !r.kind.makes() {
 		return int(r.element)
 	}
 	return l.cut(k, i, l.end(k)).element
@@ -179,7 +185,7 @@ func (l *log) cut(i int, first, end int64) piece {
 	first, end = max(first, r.at), min(end, l.end(i))
 	p := piece{kind: r.kind, at: first, pos: int(r.pos), element: int(r.element), n: end - first}
 	switch skip := int(first - r.at); r.kind {
-	case Insert:
+	case Insert, replace:
 		p.pos += skip
 		p.element += skip
 	case backspace:
@@ -196,7 +202,7 @@ func (p piece) within(length int) piece {
 		if p.pos > length {
 			p.n = 0
 		}
-	case Delete:
+	case Delete, replace:
 		p.n = max(0, min(p.n, int64(length-p.pos)))
 	case backspace:
 		if skip := int64(p.pos - (length - 1)); skip > 0 {

@@ -17,7 +17,8 @@ import (
 //	commits  how many groups; of each: commits without operations before it, how many
 //	         commits, operations of each
 //	runs     how many; of each: operations × 4 + kind, position, as zigzag distance from where
-//	         the run before has ended. A revert is one operation, at distance 0
+//	         the run before has ended. A revert is one operation, at distance 0. Replacements
+//	         have a revert's kind, and count one operation more
 //	reverts  of each: how many targets, those; the growth of the sequence if the commit is critical, zigzag
 //	lengths  how many critical chains have operations; of each: length before the first
 const kinds = 4
@@ -47,7 +48,11 @@ func (s *Sequence) Append(b []byte, g *causal.Graph, number []int32) []byte {
 	cursor := int64(0)
 	for i, r := range sorted.runs {
 		n := sorted.end(i) - r.at
-		b = binary.AppendUvarint(b, uint64(n)*kinds+uint64(r.kind))
+		head := uint64(n)*kinds + uint64(r.kind)
+		if r.kind == replace {
+			head = uint64(n+1)*kinds + uint64(revert)
+		}
+		b = binary.AppendUvarint(b, head)
 		if r.kind == revert {
 			b = append(b, 0)
 			continue
@@ -80,8 +85,8 @@ func (l *log) copy(to *log, g *causal.Graph, d commitOps, number []int32) {
 		p := l.cut(i, first, end)
 		first += p.n
 		switch p.kind {
-		case Insert:
-			to.add(g, d.commit, Insert, p.pos, p.n)
+		case Insert, replace:
+			to.add(g, d.commit, p.kind, p.pos, p.n)
 		case Delete:
 			to.add(g, d.commit, Delete, p.pos, 1) // only the first can continue a run of backspaces
 			if p.n > 1 {
@@ -103,9 +108,15 @@ func (l *log) copy(to *log, g *causal.Graph, d commitOps, number []int32) {
 }
 
 // after is the position where a run of n operations ends.
-func (r *run) after(n int64) int64 { return int64(r.pos) + n*r.kind.direction() }
+func (r *run) after(n int64) int64 {
+	if r.kind == replace {
+		return int64(r.pos) + n
+	}
+	return int64(r.pos) + n*r.kind.direction()
+}
 
-// Reading a snapshot spends most of its time on runs, whose kinds no processor predicts. These functions do not branch.
+// Reading a snapshot spends most of its time on runs, whose kinds no processor predicts. These functions do not branch,
+// and hold only for insertions and deletions.
 
 // direction is 1, 0 or -1: how each operation moves the position.
 func (k Kind) direction() int64 { return 1 - int64(k) }
@@ -201,13 +212,19 @@ func (s *Sequence) readRuns(r *pack.Reader) {
 		kind, size, pos := Kind(head%kinds), int64(head/kinds), cursor+pack.Unzigzag(numbers[at+1])
 		end := pos + size*kind.direction()
 		if pos < 0 || pos > elementsMax || size == 0 || size > operationsMax-ops || kind > backspace || end < -1 || end > elementsMax {
-			if kind != revert || size != 1 || pos != cursor {
+			switch replaced := size - 1; {
+			case kind == revert && replaced == 0 && pos == cursor:
+				runs[i] = run{at: ops, pos: int32(len(l.reverts)), length: unknown, element: int32(elements), kind: revert}
+				l.reverts = append(l.reverts, reversal{at: ops})
+				ops++
+			case kind == revert && replaced > 0 && replaced <= elementsMax-elements && pos >= 0 && pos <= elements:
+				runs[i] = run{at: ops, pos: int32(pos), length: unknown, element: int32(elements), kind: replace}
+				cursor, ops, elements = pos+replaced, ops+replaced, elements+replaced
+				l.replaces = true
+			default:
 				r.Fail("run of %d at %d", size, pos)
 				return
 			}
-			runs[i] = run{at: ops, pos: int32(len(l.reverts)), length: unknown, element: int32(elements), kind: revert}
-			l.reverts = append(l.reverts, reversal{at: ops})
-			ops++
 			continue
 		}
 		runs[i] = run{at: ops, pos: int32(pos), length: unknown, element: int32(elements), kind: kind}
@@ -267,6 +284,9 @@ func (s *Sequence) readLengths(r *pack.Reader, g *causal.Graph) {
 			// It is the whole run, or its beginning.
 			size := min(s.log.end(i), end) - at
 			at += size
+			if run.kind == replace {
+				continue
+			}
 			if run.kind == revert {
 				length = min(max(0, length+int64(s.log.reverts[run.pos].growth)), int64(run.element))
 				continue

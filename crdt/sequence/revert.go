@@ -34,10 +34,10 @@ func (s *Sequence) Edited(c int) bool { return s.log.firstOf(c) < s.log.firstOf(
 // Reverts reports whether commit c has a revert in the log.
 func (s *Sequence) Reverts(c int) bool { return len(s.log.revertsIn(c, c+1)) > 0 }
 
-// Restores reports whether the next Merge may insert elements that an earlier one has deleted.
+// Restores reports whether the next Merge may insert elements that an earlier one has deleted or left out.
 func (s *Sequence) Restores() bool {
 	k := len(s.log.reverts)
-	return k > 0 && s.log.reverts[k-1].at >= s.merged
+	return s.log.replaces || k > 0 && s.log.reverts[k-1].at >= s.merged
 }
 
 // AppendLapsed appends the commits that have left no trace: those that are reverted, and those that only revert.
@@ -194,6 +194,12 @@ func (w *walker) conceal(e, n, by int32) {
 			e++
 			continue
 		}
+		if o := w.occupants[e]; o != nil {
+			w.concealOccupant(o, by, w.reverted)
+			e++
+			continue
+		}
+
 		i = w.isolate(i, e, end)
 		it := &w.items[i]
 		e = it.end()
@@ -204,22 +210,25 @@ func (w *walker) conceal(e, n, by int32) {
 		}
 
 		w.tree.resize(i, 0, -by*it.n)
-		switch first, ok := w.number(it); {
+		switch {
 		case w.reverted == nil:
 		case wasShown:
 			w.reverted.Delete(w.tree.shownBefore(i), int(it.n))
 		default:
-			w.reverted.Insert(w.tree.shownBefore(i), first, int(it.n))
-			w.reverted.isBlind = w.reverted.isBlind || !ok
+			w.showAgain(i, it.first, w.reverted)
 		}
 	}
 }
 
-// A recording is a Sink that keeps the changes of a replay, which may have to be repeated.
-type recording struct {
-	changes []change
-	isBlind bool // elements have returned that are older than the replay, which does not know their numbers
+// showAgain passes the sink the elements of an item from first on, which may be older than the replay.
+func (w *walker) showAgain(i, first int32, sink Sink) {
+	number, ok := w.number(first)
+	sink.Insert(w.tree.shownBefore(i), number, int(w.items[i].n))
+	w.isBlind = w.isBlind || !ok
 }
+
+// A recording is a Sink that keeps the changes of a replay, which may have to be repeated.
+type recording struct{ changes []change }
 
 // change is an insertion of n elements, or with a negative n a deletion.
 type change struct{ pos, first, n int }
@@ -246,7 +255,7 @@ func (s *Sequence) directRevert(g *causal.Graph, judge Judge, r *reversal, sink 
 	r.growth = s.length - before
 }
 
-// record replays some commits, of which one has a revert. It returns the changes of the reverts or, if isWhole, all. The
+// record replays some commits that may show old elements again. It returns the changes of the reverts or, if isWhole, all. The
 // replay goes back until it has the insertion of each element that returns.
 func (s *Sequence) record(g *causal.Graph, judge Judge, commits causal.Span, isWhole bool) *recording {
 	w := s.walker
@@ -263,7 +272,7 @@ func (s *Sequence) record(g *causal.Graph, judge Judge, commits causal.Span, isW
 		w.reverted = changes
 		w.follow(commits.End, others)
 		w.reverted = nil
-		if !changes.isBlind {
+		if !w.isBlind {
 			s.walker, w.isKept = w, true
 			return changes
 		}

@@ -10,8 +10,8 @@
 // runs typed forwards or backwards.
 //
 // Elements are stored elsewhere: the package numbers them in order of insertion and reports changes to a Sink. Read
-// sequence.go first, then log.go; walker.go and integrate.go replay concurrent operations, and revert.go takes
-// the effect of commits away.
+// sequence.go first, then log.go; walker.go and integrate.go replay concurrent operations, revert.go takes
+// the effect of commits away, and replace.go keeps one of the concurrent replacements of an element.
 //
 // Invariant: the order, and which operations are void for an invalid position, depend only on
 // the commits, not on their arrival order or on where a replay began. A replay therefore starts
@@ -38,6 +38,8 @@ type Sink interface {
 type Judge interface {
 	// Before reports whether commit a comes before the concurrent commit b where both insert at the same place.
 	Before(a, b int) bool
+	// Beats reports whether commit a wins over commit b where both replace one element. A commit beats its ancestors.
+	Beats(a, b int) bool
 	// Void lists, in ascending order, the commits of a version that have no effect in it. A listed commit that is an
 	// ancestor of a critical commit is listed for every later version too.
 	Void(version []int) []int
@@ -72,11 +74,15 @@ func (s *Sequence) Elements() int { return s.log.elements }
 // Insert logs that commit c inserts n elements at pos, and returns the number of the first. If no version can have had
 // that position, ok is false and nothing is logged. Commits must come in the order of their numbers.
 func (s *Sequence) Insert(g *causal.Graph, c, pos, n int) (first int, ok bool) {
+	return s.addElements(g, c, Insert, pos, n)
+}
+
+func (s *Sequence) addElements(g *causal.Graph, c int, kind Kind, pos, n int) (first int, ok bool) {
 	first = s.log.elements
 	if n <= 0 || pos < 0 || pos > first || n > elementsMax-first {
 		return first, false
 	}
-	s.log.add(g, c, Insert, pos, int64(n))
+	s.log.add(g, c, kind, pos, int64(n))
 	return first, true
 }
 
@@ -114,28 +120,10 @@ func (s *Sequence) KnownTo(c int, except []causal.Span) int {
 
 // Merge passes the sink the effects of the operations that were added since the last Merge. g must hold their commits.
 func (s *Sequence) Merge(g *causal.Graph, judge Judge, sink Sink) {
-	s.merge(g, judge, sink, s.log.n)
-}
-
-// Replay replaces the first Merge of a sequence in which commits from first on may be void though they are critical.
-func (s *Sequence) Replay(g *causal.Graph, judge Judge, first int, sink Sink) {
-	if s.merged > 0 {
-		return
-	}
-	base, _ := g.Base(first)
-	s.merge(g, judge, sink, s.log.firstOf(base+1))
-	w := newWalker(g, &s.log, judge, base, s.length)
-	w.follow(g.Len(), &countingSink{sink, &s.length})
-	s.merged = s.log.n
-}
-
-// merge passes the sink the effects of the operations before end. end is the start or end of the log, or follows a
-// critical commit.
-func (s *Sequence) merge(g *causal.Graph, judge Judge, sink Sink, end int64) {
-	for s.merged < end {
+	for s.merged < s.log.n {
 		c := s.log.commitOf(s.merged)
 		if span, ok := g.Critical(c); ok {
-			s.direct(g, judge, min(end, s.log.firstOf(span.End)), sink)
+			s.direct(g, judge, s.log.firstOf(span.End), sink)
 			s.release()
 			continue
 		}
@@ -157,6 +145,9 @@ func (s *Sequence) direct(g *causal.Graph, judge Judge, end int64, sink Sink) {
 		case piece.kind == Insert:
 			sink.Insert(piece.pos, piece.element, int(piece.n))
 			s.length += int(piece.n)
+		case piece.kind == replace:
+			sink.Delete(piece.pos, int(piece.n))
+			sink.Insert(piece.pos, piece.element, int(piece.n))
 		case piece.kind == revert:
 			s.directRevert(g, judge, &s.log.reverts[piece.pos], sink)
 		default:
@@ -169,7 +160,7 @@ func (s *Sequence) direct(g *causal.Graph, judge Judge, end int64, sink Sink) {
 // concurrent replays the operations from commit c to the next critical one.
 func (s *Sequence) concurrent(g *causal.Graph, judge Judge, c int, sink Sink) {
 	base, end := g.Base(c)
-	if len(s.log.revertsIn(base+1, end)) > 0 {
+	if s.log.replaces || len(s.log.revertsIn(base+1, end)) > 0 {
 		s.record(g, judge, causal.Span{First: c, End: end}, true).play(&countingSink{sink, &s.length})
 		s.merged = s.log.firstOf(end)
 		return
@@ -242,6 +233,8 @@ func (s *Sequence) lengthAt(c int) (length int, ok bool) {
 		switch piece.kind {
 		case Insert:
 			return int(r.length) + int(piece.n), true
+		case replace:
+			return int(r.length), true
 		case revert:
 			return int(r.length) + s.log.reverts[r.pos].growth, true
 		}

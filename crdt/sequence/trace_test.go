@@ -60,8 +60,10 @@ func (n name) before(m name) bool {
 	return cmp.Or(cmp.Compare(n.agent, m.agent), n.seq-m.seq) < 0
 }
 
-// Before, Void and Voids make a doc a Judge.
+// Before, Beats, Void and Voids make a doc a Judge.
 func (d *doc) Before(a, b int) bool { return d.commits[a].name.before(d.commits[b].name) }
+
+func (d *doc) Beats(a, b int) bool { return a > b } // it has no replacements
 
 func (d *doc) Void(version []int) []int { return void(&d.graph, d.commits, version) }
 

@@ -73,7 +73,6 @@ func (t Tracker) Commit(e Element) int {
 
 // Number returns the number by which a [Lifetime] knows an element.
 func (t Tracker) Number(e Element) int {
-	it := &t.w.items[t.w.itemOf(int32(e))]
-	first, _ := t.w.number(it)
-	return first + int(e) - int(it.first)
+	number, _ := t.w.number(int32(e))
+	return number
 }

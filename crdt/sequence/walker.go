@@ -69,9 +69,12 @@ type walker struct {
 	deletionLists []deletionList // of each run since run0
 	buf           []int          // scratch space for parents
 
+	occupants map[int32]*occupant // the elements of slots
+
 	inVersion switchboard // the commits that are void or reverted in the walker's version
 	inPresent switchboard // those that are reverted in the present one
-	reverted  *recording  // receives the changes of reverts, or nil
+	reverted  Sink        // receives the changes of reverts, or nil
+	isBlind   bool        // elements have returned that are older than base, whose numbers it does not know
 	reached   int64       // the operations that the commits before next had when they were replayed
 	isKept    bool        // it has gone back for a revert, which the next one would have to repeat
 }
@@ -141,6 +144,8 @@ func (w *walker) do(s causal.Span, sink Sink) {
 		case p.n == 0:
 		case p.kind == Insert:
 			w.insert(p, void, sink)
+		case p.kind == replace:
+			w.replace(p, void, sink)
 		case p.kind == revert:
 			w.revert(&w.log.reverts[p.pos], void)
 		default:
@@ -217,7 +222,7 @@ func (w *walker) affect(s causal.Span, inserted, deleted int32, in side) {
 		p := w.log.cut(i, first, end)
 		first += p.n
 		switch p.kind {
-		case Insert:
+		case Insert, replace:
 			change(w, int32(p.element-w.origin), int32(p.n), inserted)
 			continue
 		case revert:
@@ -247,6 +252,12 @@ func (w *walker) change(e, n, by int32) {
 			e++
 			continue
 		}
+		if o := w.occupants[e]; o != nil {
+			w.changeOccupant(o, by)
+			e++
+			continue
+		}
+
 		i = w.isolate(i, e, end)
 		it := &w.items[i]
 		if it.state == present {
@@ -316,24 +327,33 @@ func (w *walker) delete(p piece, i int, void bool, sink Sink) {
 			e -= n - 1
 			p.pos -= int(n)
 		}
-		k = w.isolate(k, e, e+n)
-		it := &w.items[k]
-		it.state = deleted
-		shown := int32(0)
-		if it.isShown() && !void {
-			shown = n
+
+		if s := w.slotOf(k); s != nil {
+			w.deleteSlot(s, i, p.at, void, sink)
+		} else {
+			w.deleteItem(w.isolate(k, e, e+n), void, sink)
+			w.addDeletion(i, deletion{at: p.at, target: e, n: n, kind: p.kind})
 		}
-		if sink != nil && shown > 0 {
-			sink.Delete(w.tree.shownBefore(k), int(n))
-		}
-		if !void {
-			it.gone++
-		}
-		w.tree.resize(k, -n, -shown)
-		w.addDeletion(i, deletion{at: p.at, target: e, n: n, kind: p.kind})
 		p.at += int64(n)
 		p.n -= int64(n)
 	}
+}
+
+// deleteItem deletes the elements of item k, which the walker's version has.
+func (w *walker) deleteItem(k int32, void bool, sink Sink) {
+	it := &w.items[k]
+	it.state = deleted
+	shown := int32(0)
+	if it.isShown() && !void {
+		shown = it.n
+	}
+	if sink != nil && shown > 0 {
+		sink.Delete(w.tree.shownBefore(k), int(it.n))
+	}
+	if !void {
+		it.gone++
+	}
+	w.tree.resize(k, -it.n, -shown)
 }
 
 // firstDeletion returns the first part of a deletion run, or none.
@@ -367,7 +387,7 @@ func (w *walker) addDeletion(run int, s deletion) {
 // joins merges s into k if it continues k, and reports whether it did.
 func (k *deletion) joins(s deletion) bool {
 	switch {
-	case k.at+int64(k.n) != s.at:
+	case k.at+int64(k.n) != s.at, k.kind != s.kind:
 		return false
 	case k.kind == Delete && s.target == k.target+k.n:
 	case k.kind == backspace && s.target+s.n == k.target:

@@ -26,6 +26,7 @@ type Unsealed struct {
 	Ops      []byte      // all operations, encoded
 	Document []commit.Op // those without an object
 	Blobs    [][]byte    // the sorted roots of the attachments that they write
+	Extended bool        // one of them needs an extended commit
 	Reverts  bool        // one of them is an OpRevert
 }
 
@@ -39,7 +40,7 @@ func (d *Doc) Seal(key ed25519.PrivateKey, wall uint64, c Unsealed) (block.Block
 			return block.Block{}, history.Head{}, fmt.Errorf("seal commit of %s: %w", d.ID, err)
 		}
 	}
-	b, err := d.Rules.Encode(c.Number, c.Parents, wall, c.Ops, c.Blobs, c.Reverts)
+	b, err := d.Rules.Encode(c.Number, c.Parents, wall, c.Ops, c.Blobs, c.Extended)
 	if err != nil {
 		return block.Block{}, history.Head{}, fmt.Errorf("seal commit of %s: %w", d.ID, err)
 	}

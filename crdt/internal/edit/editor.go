@@ -37,7 +37,9 @@ type opened struct {
 	others  []commit.Op     // that have no object
 	blobs   state.Roots     // that the operations write
 	step    state.Step
-	reverts bool // it has the parent and the format for OpRevert
+
+	extended bool // an operation needs that format
+	reverts  bool // it has the parent that OpRevert needs
 }
 
 // Update attaches tx, runs f, and adds the edits that f has made in tx to the open commit. If f or an edit fails, nothing
@@ -115,6 +117,7 @@ func (e *Editor) take(tx *Tx) error {
 	for _, x := range tx.Edits {
 		x.Op.Object = e.index(x.Target)
 		o.writer.Add(x.Op)
+		o.extended = o.extended || x.Op.Code.IsExtended()
 		if x.Op.Code != commit.OpRemove {
 			o.blobs.Add(valuesOf(x.Target, x.Op))
 		}
@@ -175,8 +178,15 @@ func (e *Editor) Seal(key ed25519.PrivateKey, wall uint64) (block.Block, history
 	if o == nil {
 		return e.sealRepeat(key, wall)
 	}
-	c := core.Unsealed{Number: o.number, Parents: o.parents, Ops: o.writer.Bytes(), Document: o.others, Blobs: o.blobs.Sorted(), Reverts: o.reverts}
-	b, head, err := e.doc.Seal(key, wall, c)
+	b, head, err := e.doc.Seal(key, wall, core.Unsealed{
+		Number:   o.number,
+		Parents:  o.parents,
+		Ops:      o.writer.Bytes(),
+		Document: o.others,
+		Blobs:    o.blobs.Sorted(),
+		Extended: o.extended,
+		Reverts:  o.reverts,
+	})
 	if err != nil {
 		return b, head, err
 	}

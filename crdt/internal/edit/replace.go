@@ -1,17 +1,11 @@
 package edit
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/marker"
 	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
-
-// replacementsMax is how many pairs of operations one call of ReplaceAt aims at. Beyond that a pair covers several
-// neighbours, and a concurrent insertion among them moves to their end.
-const replacementsMax = 1 << 16
 
 // A Replacement gives an element of a list another encoded value.
 type Replacement struct {
@@ -20,7 +14,6 @@ type Replacement struct {
 }
 
 // ReplaceAt replaces elements of a list, by their ascending indexes in a version. An empty version means the present.
-// Package repair keeps one of the concurrent replacements of an element.
 func (tx *Tx) ReplaceAt(p *Path, version []commit.ID, list []Replacement) {
 	if tx.Detached() || len(list) == 0 {
 		return
@@ -39,25 +32,28 @@ func (tx *Tx) ReplaceAt(p *Path, version []commit.ID, list []Replacement) {
 	present, gone := locate(list, r.After)
 
 	tx.Replace(p)
-	outer := tx.Marker
-	tx.Marker = cmp.Or(outer, marker.Replacement) // a migration has corrections of its own
-	for size := 1 + (len(present)-1)/replacementsMax; len(present) > 0; {
-		present = tx.replaceNeighbours(p, present, size)
+	for len(present) > 0 {
+		present = tx.replaceNeighbours(p, present)
 	}
-	tx.Marker = outer
-
 	for _, x := range slices.Backward(gone) {
 		tx.Insert(p, x.Index, 1, x.Data)
 	}
 }
 
-// replaceNeighbours makes the first replacement, with those of its neighbours up to a number, and returns the rest.
-func (tx *Tx) replaceNeighbours(p *Path, list []Replacement, limit int) []Replacement {
+// replaceNeighbours makes the first replacement, with those of its neighbours, and returns the rest.
+func (tx *Tx) replaceNeighbours(p *Path, list []Replacement) []Replacement {
 	start, n := list[0].Index, 0
 	var data []byte
-	for ; n < min(limit, len(list)) && list[n].Index == start+n; n++ {
+	for ; n < len(list) && list[n].Index == start+n; n++ {
 		data = append(data, list[n].Data...)
 	}
+
+	if tx.Marker == "" {
+		tx.Add(p, commit.Op{Code: commit.OpReplace, Pos: start, Count: n, Data: data})
+		return list[n:]
+	}
+
+	// A migration must yield to a concurrent edit, and its corrections withdraw only insertions.
 	tx.Insert(p, start+n, n, data)
 	tx.Delete(p, start, n)
 	return list[n:]

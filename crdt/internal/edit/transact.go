@@ -53,14 +53,14 @@ func InPieces(edits []Edit) (pieces []Edit) {
 	return pieces
 }
 
-// appendPieces appends an edit, or several if it is a long insertion.
+// appendPieces appends an edit, or several if it is a long insertion or replacement.
 func appendPieces(edits []Edit, e Edit) []Edit {
-	if e.Op.Code != commit.OpInsert || len(e.Op.Data) <= state.PieceMax {
+	if !e.Op.Code.MakesElements() || len(e.Op.Data) <= state.PieceMax {
 		return append(edits, e)
 	}
 	pos := e.Op.Pos
 	for piece, n := range state.NewObject(nil, e.Target.Name).Content.(state.Sequence).Pieces(e.Op.Data) {
-		edits = append(edits, Edit{e.Target, commit.Op{Code: commit.OpInsert, Pos: pos, Count: n, Data: piece}, e.Marker})
+		edits = append(edits, Edit{e.Target, commit.Op{Code: e.Op.Code, Pos: pos, Count: n, Data: piece}, e.Marker})
 		pos += n
 	}
 	return edits
@@ -72,7 +72,7 @@ func sortByMarker(edits []Edit) {
 		switch e.Marker {
 		case marker.Migration:
 			return 0
-		case "", marker.Replacement:
+		case "":
 			return 2
 		}
 		return 1

@@ -34,15 +34,6 @@ const (
 // RankedKey is a register in the root that each commit of a named migration clears, since release 0.5.0.
 const RankedKey = "$p2pnode.ranked"
 
-// Replacement is a register in the root that a commit clears first if it replaces elements of lists by index. It is no
-// marker, since such a commit is a user's edit.
-const Replacement = "$replace"
-
-// Replaces reports whether a commit begins by clearing [Replacement].
-func Replaces(ops *commit.Ops) bool {
-	return len(ops.Objects) > 0 && ops.Objects[0] == commit.Object{Parent: -1, Kind: commit.Register, Key: Replacement} && clearsFirst(ops)
-}
-
 // IsNamed reports whether a marker is that of a migration other than a conversion.
 func IsNamed(marker string) bool {
 	return strings.HasPrefix(marker, Migration) && marker != Migration
@@ -59,21 +50,19 @@ func Of(ops *commit.Ops) string {
 		return ""
 	}
 	key := ops.Objects[0].Key
-	isMarker := strings.HasPrefix(key, Migration) || IsRepair(key) || key == Trail
-	if !isMarker || !clearsFirst(ops) {
+	if !strings.HasPrefix(key, Migration) && !IsRepair(key) && key != Trail {
 		return ""
 	}
-	return key
-}
 
-// clearsFirst reports whether a commit's first operation on any object clears its first object.
-func clearsFirst(ops *commit.Ops) bool {
 	for op := range ops.All() {
+		if op.Object == 0 && op.Code == commit.OpClear {
+			return key
+		}
 		if op.Object >= 0 {
-			return op.Object == 0 && op.Code == commit.OpClear
+			break
 		}
 	}
-	return false
+	return ""
 }
 
 // IsIdle reports whether a commit has a marker, and changes only the records of migrations. So does a migration that has
@@ -109,22 +98,14 @@ func Continues(ops *commit.Ops, previous commit.ID) bool {
 
 // Index holds the markers of the commits that were read so far, by number. The zero Index is empty.
 type Index struct {
-	markers      map[int]string
-	known        []bool       // by commit
-	replacements map[int]bool // see Replaces
+	markers map[int]string
+	known   []bool // by commit
 }
 
 // Note records the marker of commit n. The first commit has none.
 func (x *Index) Note(n int, ops *commit.Ops) {
 	x.known = append(x.known, make([]bool, max(0, n+1-len(x.known)))...)
 	x.known[n] = true
-
-	if n > 0 && Replaces(ops) {
-		if x.replacements == nil {
-			x.replacements = make(map[int]bool)
-		}
-		x.replacements[n] = true
-	}
 
 	marker := Of(ops)
 	if n == 0 || marker == "" {
@@ -144,9 +125,3 @@ func (x *Index) Of(n int) string { return x.markers[n] }
 
 // All yields the noted commits that have a marker, in no order.
 func (x *Index) All() iter.Seq2[int, string] { return maps.All(x.markers) }
-
-// Replaces reports whether commit n was noted, and replaces elements by index.
-func (x *Index) Replaces(n int) bool { return x.replacements[n] }
-
-// Replacements returns the noted commits that do, ascending.
-func (x *Index) Replacements() []int { return slices.Sorted(maps.Keys(x.replacements)) }

@@ -28,8 +28,6 @@ func (r repairing) Beats(a, b int) bool              { return r.doc.History.Beat
 func (r repairing) IsVoid(version []int, n int) bool { return r.doc.Rules.IsVoid(version, n) }
 func (r repairing) MarkOf(n int) string              { return r.Marker(n) }
 
-func (r repairing) Replaces(n int) bool { return r.Marker(n) == "" && r.doc.Markers().Replaces(n) }
-
 func (r repairing) Record(twin string) receipt.Record {
 	return receipt.Read(r.doc.State.Root, r.doc.ID, twin)
 }

@@ -60,7 +60,7 @@ func (v *Reviewer) mayCorrect(a commit.Author) bool {
 // count as reviewed.
 func (v *Reviewer) IsDue(late []int) bool {
 	read := v.doc.Reader()
-	if len(v.toReview(read, late)) > 0 || len(v.contested(late)) > 0 || read.Err != nil {
+	if len(v.toReview(read, late)) > 0 || read.Err != nil {
 		return true
 	}
 	v.reviewed = v.membershipVersion()
@@ -152,37 +152,18 @@ func (v *Reviewer) lostMerges(read *core.Reader) (firsts []int) {
 	return firsts
 }
 
-// contested returns the commits that replace elements by index and have a concurrent one, ascending: the late ones, or
-// all if a full review is due. Every writer corrects them.
-func (v *Reviewer) contested(late []int) (replacing []int) {
-	d := v.doc
-	if v.reviewed != v.membershipVersion() {
-		late = d.Markers().Replacements()
-	}
-	for _, n := range late {
-		if !d.Markers().Replaces(n) {
-			continue
-		}
-		if _, critical := d.History.Graph.Critical(n); !critical && v.mayCorrect(d.Author) {
-			replacing = append(replacing, n)
-		}
-	}
-	slices.Sort(replacing)
-	return replacing
-}
-
 // Correct returns the corrections that this replica owes after the late commits have arrived.
 func (v *Reviewer) Correct(late []int) ([]edit.Edit, error) {
 	d := v.doc
 	read := d.Reader()
-	marked, replacing := v.toReview(read, late), v.contested(late)
+	marked := v.toReview(read, late)
 	v.reviewed = v.membershipVersion()
-	if len(marked)+len(replacing) == 0 && read.Err == nil {
+	if len(marked) == 0 && read.Err == nil {
 		return nil, nil
 	}
 
 	r := repairing{Reader: read, doc: d, texts: v.texts, tx: edit.NewTx(d)}
-	doc := &repair.Doc{
+	complete := repair.Run(&repair.Doc{
 		History: r,
 		State:   r,
 		Editor:  r,
@@ -191,9 +172,7 @@ func (v *Reviewer) Correct(late []int) ([]edit.Edit, error) {
 		Tips:    d.Rules.Tips(),
 		Author:  d.Author,
 		Writers: slices.DeleteFunc(slices.Clone(d.History.Authors()), func(a commit.Author) bool { return !v.mayCorrect(a) }),
-	}
-	complete := repair.Run(doc, marked)
-	complete = repair.Slots(doc, replacing) && complete
+	}, marked)
 
 	// An unfinished or failed review makes a full one due.
 	if !complete || read.Err != nil {

@@ -176,6 +176,9 @@ func (e *effect) add(op commit.Op) {
 		e.deleted = true
 	case commit.OpInsert:
 		e.inserted = append(e.inserted, string(op.Data))
+	case commit.OpReplace:
+		e.deleted = true
+		e.inserted = append(e.inserted, string(op.Data))
 	}
 }
 

@@ -22,8 +22,7 @@
 //
 // Read repair.go first, then changeset.go and correct.go. sequence.go and merge.go correct texts and lists, carry.go
 // handles the edits of a converted register, and revive.go void migrations. reading.go finds the run that has read the
-// newer content; update.go, items.go and restore.go give the document its result. slots.go corrects the concurrent
-// replacements of a list's elements, which are no migrations but have the same problem. twins.go withdraws the merges of
+// newer content; update.go, items.go and restore.go give the document its result. twins.go withdraws the merges of
 // a twin that have lost.
 //
 // Invariant: among replicas with the same commits only one adds to an object for a migration, and it does so once.
@@ -81,8 +80,6 @@ type History interface {
 	IsVoid(version []int, n int) bool
 	// MarkOf returns a commit's marker, which is "" for ordinary edits.
 	MarkOf(n int) string
-	// Replaces is [marker.Replaces] for a commit.
-	Replaces(n int) bool
 	Ops(n int) *commit.Ops
 }
 

@@ -76,15 +76,24 @@ func (l *List) After(ops []commit.Op) (all []string) {
 		all = l.Part(0, l.values.Len())
 	}
 	for _, op := range ops {
-		if op.Code == commit.OpDelete {
+		switch op.Code {
+		case commit.OpInsert:
+			all = slices.Insert(all, op.Pos, valuesOf(op)...)
+		case commit.OpDelete:
 			all = slices.Delete(all, op.Pos, op.Pos+op.Count)
-			continue
-		}
-		for i, v := range commit.Values(op.Data) {
-			all = slices.Insert(all, op.Pos+i, string(v))
+		case commit.OpReplace:
+			copy(all[op.Pos:], valuesOf(op))
 		}
 	}
 	return all
+}
+
+// valuesOf returns the encoded values of an operation on a list.
+func valuesOf(op commit.Op) (list []string) {
+	for _, v := range commit.Values(op.Data) {
+		list = append(list, string(v))
+	}
+	return list
 }
 
 func (l *List) View(*history.History) any {
@@ -164,13 +173,8 @@ func (l *List) Pieces(data []byte) iter.Seq2[[]byte, int] {
 // ListElements returns a reader of a list's present and deleted values, which are encoded.
 func ListElements(f *Rollback, o *Object) *Elements[string] {
 	return &Elements[string]{rollback: f, Object: o, names: o.Names(),
-		Read: func(o *Object, pos, n int) []string { return o.Content.(*List).Part(pos, n) },
-		split: func(op commit.Op) (list []string) {
-			for _, v := range commit.Values(op.Data) {
-				list = append(list, string(v))
-			}
-			return list
-		}}
+		Read:  func(o *Object, pos, n int) []string { return o.Content.(*List).Part(pos, n) },
+		split: valuesOf}
 }
 
 func (l *List) track(*history.History, bool) tracker {

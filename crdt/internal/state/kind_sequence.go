@@ -26,7 +26,7 @@ type Sequence interface {
 	order() *ordered
 	// merge brings the elements up to date with the log.
 	merge(*causal.Graph, sequence.Judge)
-	// restore is merge for a log with new reverts. The rollback reads the elements that these show again.
+	// restore is merge for a log that may show old elements again, which the rollback reads.
 	restore(*Rollback, *Object) error
 }
 
@@ -44,7 +44,7 @@ type ordered struct {
 	seq sequence.Sequence
 }
 
-// do logs an operation. For an insertion it returns the number of the first element. Positions beyond all elements that
+// do logs an operation. For one that makes elements it returns the number of the first. Positions beyond all elements that
 // the author can have seen are ignored, so the log depends only on the author's version, and not on the other applied
 // commits.
 func (o *ordered) do(s *Step, op commit.Op) (first int, inserted bool) {
@@ -59,6 +59,9 @@ func (o *ordered) do(s *Step, op commit.Op) (first int, inserted bool) {
 	}
 	if op.Pos > known {
 		return 0, false
+	}
+	if op.Code == commit.OpReplace {
+		return o.seq.Replace(&s.history.Graph, s.commit, op.Pos, op.Count)
 	}
 	return o.seq.Insert(&s.history.Graph, s.commit, op.Pos, op.Count)
 }

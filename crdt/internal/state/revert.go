@@ -21,7 +21,7 @@ func revertTargets(h *history.History, n int) []int {
 	return slices.DeleteFunc(slices.Clone(h.Undos[n]), isOutOfReach)
 }
 
-// restoring is the sink of a text or list in a merge that has reverts.
+// restoring is the sink of a text or list in a merge that may show old elements again.
 type restoring[E comparable] struct {
 	sequence.Sink
 	fresh    int // the number of the first element that the Sink has the content of

@@ -157,7 +157,7 @@ func (f *Rollback) do(s *Step, ops *commit.Ops) {
 }
 
 func isOnElements(c commit.Code) bool {
-	return c == commit.OpInsert || c == commit.OpDelete || c == commit.OpRevert
+	return c.MakesElements() || c == commit.OpDelete || c == commit.OpRevert
 }
 
 // Live reports whether a touched object was live in the earlier state, or whether an untouched one is live now.

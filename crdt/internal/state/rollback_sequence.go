@@ -106,7 +106,7 @@ func (i *Elements[E]) take(insertions []commit.Op, known int) {
 // insertionsKeptMax is the number of commits whose insertions a rollback keeps.
 const insertionsKeptMax = 128
 
-// insertionsOf returns the insertions of commit c by PathKey. They are kept, since one commit may fill thousands of texts.
+// insertionsOf returns the insertions and replacements of commit c by PathKey. They are kept, since one commit may fill thousands of texts.
 func (f *Rollback) insertionsOf(c int) (map[string][]commit.Op, error) {
 	if byPath, ok := f.insertions[c]; ok {
 		return byPath, nil
@@ -119,7 +119,7 @@ func (f *Rollback) insertionsOf(c int) (map[string][]commit.Op, error) {
 	byPath := make(map[string][]commit.Op)
 	keys := make([]string, len(ops.Objects))
 	for op := range ops.All() {
-		if op.Code != commit.OpInsert {
+		if !op.Code.MakesElements() {
 			continue
 		}
 		if keys[op.Object] == "" {

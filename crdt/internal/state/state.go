@@ -113,7 +113,7 @@ func (s *Step) Prune(objects []*Object) {
 	}
 }
 
-// Merge brings texts and lists up to date. It reads commits only for a revert. After an error the state is wrong.
+// Merge brings texts and lists up to date. It reads commits only to show old elements again. After an error the state is wrong.
 func (st *State) Merge(from Commits) (err error) {
 	var reader *Rollback
 	for _, o := range st.touched {

@@ -20,6 +20,8 @@ type supposition struct {
 
 func (s *supposition) Before(a, b int) bool { return s.rules.Before(a, b) }
 
+func (s *supposition) Beats(a, b int) bool { return s.rules.Beats(a, b) }
+
 func (s *supposition) Voids() bool { return len(s.skipped) > 0 || s.rules.Voids() }
 
 // Void differs from the rules only for the latest version, since the descendants of the skipped commits have seen their

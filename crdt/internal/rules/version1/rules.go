@@ -46,6 +46,8 @@ func (r *Rules) History() *history.History { return r.history }
 
 func (r *Rules) Before(a, b int) bool { return r.history.Before(a, b) }
 
+func (r *Rules) Beats(a, b int) bool { return r.history.Beats(a, b) }
+
 func (r *Rules) Tips() []int { return r.history.Graph.Heads() }
 
 func (r *Rules) Origin(n int) history.Origin {

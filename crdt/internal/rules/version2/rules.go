@@ -96,6 +96,8 @@ func (p *Rules) History() *history.History { return p.history }
 
 func (p *Rules) Before(a, b int) bool { return p.history.Before(a, b) }
 
+func (p *Rules) Beats(a, b int) bool { return p.history.Beats(a, b) }
+
 // addControl records the control of the newest commit, n.
 func (p *Rules) addControl(n int, b block.Block, control *commit.Control) {
 	if control.Epoch != (commit.Digest{}) || len(control.Wraps) > 0 {
