@@ -164,6 +164,37 @@ func TestRichTextUndoKeepsTheFormatsOfOthers(t *testing.T) {
 	ann.showsMarkup("The [link=x|fox] [italic|jumped].")
 }
 
+func TestRichTextUndoOfARemovalOutlastsAFormatBesideIt(t *testing.T) {
+	team := newBareTeam(t, 2)
+	ann, bob := team[0], team[1]
+	ann.write(typing("red green", ""), bolding("red green"))
+	removal := ann.write(formatting("green", "bold", nil))
+	bob.pull(ann)
+
+	bob.write(formatting("red ", "bold", nil))
+	ann.meet(bob)
+	ann.revertRich(removal)
+	ann.showsMarkup("red [bold|green]")
+}
+
+// Of two concurrent marks with one clock, the echo of the winner must not lose to the other.
+func TestRichTextTypedAmongTiedFormatsKeepsItsOwn(t *testing.T) {
+	for first := range 2 {
+		team := newBareTeam(t, 2)
+		ann, bob := team[first], team[1-first]
+		ann.write(typing("ab", ""))
+		bob.pull(ann)
+		red := bob.write(formatting("ab", "color", "red"))
+		ann.write(formatting("ab", "color", "blue"))
+		ann.meet(bob)
+
+		ann.write(applying(`[{"retain":1},{"insert":"x","attributes":{"color":"red"}}]`))
+		bob.revertRich(red)
+		ann.meet(bob)
+		ann.showsMarkup("[color=blue|a][color=red|x][color=blue|b]")
+	}
+}
+
 func TestRichTextMarksDoNotPileUp(t *testing.T) {
 	d := newBareTeam(t, 1)[0]
 	d.write(typing(fox, ""))

@@ -150,7 +150,7 @@ func (e Edit) echoes() (list []marks.Mark) {
 		for _, span := range e.New.Spans(t.Start.Pos, t.End.Pos) {
 			for _, m := range e.winnersOn(span) {
 				if !e.isOwn(m) && m.Name != marks.EmbedName {
-					list = append(list, echoOf(m, span))
+					list = append(list, e.echoOf(m, span))
 				}
 			}
 		}
@@ -175,16 +175,23 @@ func (e Edit) winnersOn(span marks.Span) (list []marks.Mark) {
 	return list
 }
 
-func echoOf(m marks.Mark, span marks.Span) marks.Mark {
+func (e Edit) echoOf(m marks.Mark, span marks.Span) marks.Mark {
 	style := &marks.Style{Attribute: m.Attribute, Clock: m.Clock, ID: echoPrefix}
+
+	// An echo loses ties, so it needs a higher clock where its mark has won one.
+	ties := func(o marks.Mark) bool { return o.Name == m.Name && o.Clock == m.Clock && o.Value != m.Value }
+	if m.Clock < marks.ClockMax-1 && slices.ContainsFunc(e.New.Touching(span.Start+1, span.End-1), ties) {
+		style.Clock++
+	}
+
 	if m.Growth != marks.Nowhere || m.End.Pos > span.End {
 		style.Growth = marks.AtEnd // the next letter then needs none
 	}
 	return marks.New(style, max(span.Start, m.Start.Pos), min(span.End, m.End.Pos))
 }
 
-// Writes returns the writes of the edit. It shortens only the author's own marks: the record of another's would then
-// outlast that member's undo or removal.
+// Writes returns the writes of the edit. It shortens and drops only the author's own marks. A shortened record of
+// another's would outlast that member's undo or removal, and a dropped one could not grow again by that member's undo.
 func (e Edit) Writes() (writes []Write) {
 	removed, added := marks.Difference(e.Old, e.New)
 	own := e.authorPrefix()
@@ -201,11 +208,18 @@ func (e Edit) Writes() (writes []Write) {
 		}
 	}
 	for _, m := range removed {
-		if !shortened[m.ID] && e.Exists(m.ID) {
+		isOwn := strings.HasPrefix(strings.TrimPrefix(m.ID, echoPrefix), own)
+		if !shortened[m.ID] && e.Exists(m.ID) && (isOwn || !e.outranks(m)) {
 			writes = append(writes, Clear(m.ID))
 		}
 	}
 	return writes
+}
+
+// outranks reports whether the edit has a better mark in the place of a removed one.
+func (e Edit) outranks(removed marks.Mark) bool {
+	isBetter := func(m marks.Mark) bool { return m.Name == removed.Name && m.Clock > removed.Clock }
+	return slices.ContainsFunc(e.New.Touching(removed.Start.Pos, removed.End.Pos), isBetter)
 }
 
 // hash returns the part of an ID that differs between the marks of one author.
