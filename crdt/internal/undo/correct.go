@@ -21,6 +21,7 @@ func (u *Undoer) Correct(late, undos []int) ([]edit.Edit, error) {
 	r := u.newReverting(undos[0], undos[:1], nil)
 	r.touchCrossed(late, undos)
 	r.touchUncopied(late, undos)
+	r.touchCounters(late, undos)
 	r.touchErased(late, func(live []state.Name) bool { return u.showsOwnUndo(live) || r.isHollow(live, late, undos) })
 	return r.inverse(nil)
 }
@@ -108,18 +109,10 @@ func (r *reverting) touchUncopied(late, undos []int) {
 		if !r.IsOwnUndo(undo) {
 			continue
 		}
-		var mine, beaten, better state.WriteSet
+		var mine state.WriteSet
 		r.touchBehind(&mine, undo)
-		for _, other := range rivals {
-			switch {
-			case h.Graph.Contains([]int{max(undo, other)}, min(undo, other)):
-			case h.Beats(undo, other):
-				r.touchBehind(&beaten, other)
-			default:
-				r.touchBehind(&better, other)
-			}
-		}
-		r.touchShared(nil, &mine, &beaten, func(path []state.Name) bool {
+		beaten, better := r.touchedByRivals(undo, rivals)
+		r.touchShared(nil, &mine, beaten, func(path []state.Name) bool {
 			isOurs := path[len(path)-1].Ordered() && !better.Covers(path)
 			if isOurs {
 				r.Touched.Reach(path).Hidden = true
@@ -127,6 +120,22 @@ func (r *reverting) touchUncopied(late, undos []int) {
 			return isOurs
 		})
 	}
+}
+
+// touchedByRivals returns the objects of those rivals that are concurrent with an undo, by whether it beats them.
+func (r *reverting) touchedByRivals(undo int, rivals []int) (beaten, better *state.WriteSet) {
+	h := r.doc.History
+	beaten, better = new(state.WriteSet), new(state.WriteSet)
+	for _, other := range rivals {
+		switch {
+		case h.Graph.Contains([]int{max(undo, other)}, min(undo, other)):
+		case h.Beats(undo, other):
+			r.touchBehind(beaten, other)
+		default:
+			r.touchBehind(better, other)
+		}
+	}
+	return beaten, better
 }
 
 // touchBehind adds the objects of an undo, and those of the user's edit that it turns off or on.

@@ -49,7 +49,7 @@ func (r *reverting) inverse(undone []int) ([]edit.Edit, error) {
 	// an undo that may have overridden an edit; doubling the distance keeps that linear.
 	latest := len(undone) > 0 && h.Undos[undone[0]] == nil && slices.Equal(r.Version, undone[len(undone)-1:])
 	for r.findIn(wanted); r.Err == nil && !latest; {
-		undo := r.oldestCrossedUndo(r.Root)
+		undo := min(r.oldestCrossedUndo(r.Root), r.oldestUndoForCounters(wanted.skipped))
 		if undo >= r.First {
 			break
 		}

@@ -6,7 +6,8 @@
 //
 // Read undo.go first, which chooses the targets. supposition.go makes the histories, and revert.go the edits. Texts
 // need sequences.go and marks.go, and across a horizon copies.go. Items of trees need items.go, and keys with several kinds
-// kinds.go. correct.go repairs an undo that has crossed a concurrent edit. erase.go uses the same means for another end.
+// kinds.go. correct.go and counters.go repair an undo that has crossed a concurrent edit. erase.go uses the same means
+// for another end.
 //
 // Invariant: no change is reverted twice, and later edits by others stay.
 package undo
