@@ -2,7 +2,8 @@
 // compares contents and writes ordinary edits. docs/protocols/workspaces.md has the rules.
 //
 // Read absorb.go first. content.go reads the twin, base.go finds the part that the page has, template.go the part that
-// both began with, and tally.go does so for counters. sequence.go merges texts and lists, where passage.go finds them.
+// both began with, and tally.go does so for counters, with grow.go for grow-only ones. sequence.go merges texts and lists,
+// where passage.go finds them.
 //
 // Invariant: a merge removes from the page only zero values, and content that the twin has had and removed.
 package absorb
@@ -107,14 +108,15 @@ func isWrittenBy(o *state.Object, wanted func(n int) bool) bool {
 	return ok && r.Live() && !slices.ContainsFunc(r.Dots, func(d state.Dot) bool { return !wanted(d.Commit) })
 }
 
-// leftovers returns the registers that merges have written, if the base may not know all of them.
+// leftovers returns the registers and counters that merges have written, if the base may not know all of them.
 func (m *merging) leftovers() map[string]value {
 	found := make(map[string]value)
 	if !m.base.overwrites {
 		return found
 	}
 	m.tx.Doc().State.Root.Walk(func(o *state.Object) {
-		if !isWrittenBy(o, m.isMerge) || o.Parent.Name.HoldsMarks() {
+		isMerged := isWrittenBy(o, m.isMerge) || slices.ContainsFunc(addersOf(o), m.isMerge)
+		if !isMerged || o.Parent.Name.HoldsMarks() {
 			return
 		}
 		if path := o.Names(); path[0].Key != docitem.NamesKey {
@@ -136,7 +138,7 @@ func (m *merging) object(p *edit.Path, was, now value) {
 	case commit.List:
 		m.list(p, was.elements, now.elements)
 	case commit.Counter, commit.GrowCounter:
-		m.counter(p, now.total)
+		m.counter(p, was.total, now.total)
 	case commit.Register, commit.MultiRegister:
 		m.register(p, was.data, now.data)
 	case commit.Set:

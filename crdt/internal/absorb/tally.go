@@ -1,59 +1,73 @@
 package absorb
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"strings"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
-	"github.com/p2pnode/p2pnode/crdt/internal/marker"
-	"github.com/p2pnode/p2pnode/crdt/internal/repair"
+	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 )
 
-// counter goes by the tally instead of the base, which may be compacted.
-func (m *merging) counter(p *edit.Path, total state.Sum) {
-	key := state.PathKey(p.Names())
-	hash := sha256.Sum256([]byte(key))
-	tally := m.tx.PathOf(append(m.record.Path(), state.Name{Key: hex.EncodeToString(hash[:16]), Kind: commit.Counter}))
+// Whatever adds to a counter for a twin adds the same to its tally: a merge, whether it stands or not, its withdrawal, and
+// the merge of another twin that has absorbed this one. So the tally alone says by how much the page is off.
 
-	// The page has the template's amount already, so only the tally gets it.
-	given := m.base.defaults[key].total
-	for _, amount := range given.Parts() {
-		if amount != 0 {
-			m.tx.Add(tally, commit.Op{Code: commit.OpAdd, Delta: amount})
-		}
+// counter makes the page count the twin's amount once.
+func (m *merging) counter(p *edit.Path, was, now state.Sum) {
+	tally := m.tx.PathOf(m.record.TallyOf(p.Names()))
+	amount := now.Minus(m.given(p)).Minus(m.own(tally).total)
+	m.add(tally, amount)
+
+	if m.wasReset(p) && !m.base.isUnknown { // an excess has gone with the rest
+		amount = now.Minus(was)
 	}
-	for _, amount := range total.Minus(given).Minus(m.standing(tally, p.Name.Kind)).Parts() {
-		if amount > 0 || (amount < 0 && p.Name.Kind == commit.Counter) {
-			m.tx.Add(p, commit.Op{Code: commit.OpAdd, Delta: amount})
-			m.tx.Add(tally, commit.Op{Code: commit.OpAdd, Delta: amount})
-		}
+	if p.Name.Kind == commit.GrowCounter {
+		m.grow(p, amount)
+		return
+	}
+	m.add(p, amount)
+}
+
+func (m *merging) add(p *edit.Path, amount state.Sum) {
+	if amount == (state.Sum{}) {
+		return
+	}
+	for _, part := range amount.Parts() {
+		m.tx.Add(p, commit.Op{Code: commit.OpAdd, Delta: part})
 	}
 }
 
-// standing returns a tally without the merges that have lost. Their authors take those amounts back, so a merge that did so
-// too would subtract them twice. A grow-only counter keeps them, and later merges add that much less.
-func (m *merging) standing(tally *edit.Path, of commit.Kind) (total state.Sum) {
-	o := m.tx.Find(tally)
-	if !o.IsThere() {
-		return total
+// given returns the amount that the page has from the template, and records it for later merges. The record is a
+// register, so that concurrent merges do not add it up.
+func (m *merging) given(p *edit.Path) (amount state.Sum) {
+	record := m.tx.PathOf(m.record.GivenOf(p.Names()))
+	if data := m.own(record).data; data != "" {
+		n, _ := commit.Value([]byte(data)).(int64)
+		amount.Add(n)
+		return amount
 	}
-	for _, dot := range o.Content.(*state.Counter).Dots {
-		isLost := m.hasLost(dot.Commit) && of == commit.Counter
-		if !isLost && !m.withdraws(dot.Commit) {
-			total.Add(dot.Delta)
-		}
+
+	if n := m.base.defaults[state.PathKey(p.Names())].total.Int64(); n != 0 {
+		m.tx.Put(record, commit.OpSet, n)
+		amount.Add(n)
 	}
-	return total
+	return amount
 }
 
-// withdraws reports whether a commit of the page corrects a merge that has lost.
-func (m *merging) withdraws(n int) bool {
-	if !strings.HasPrefix(m.markerOf(n), marker.Correction) {
-		return false
+// wasReset reports whether a counter of the page holds nothing that may stem from a twin.
+func (m *merging) wasReset(p *edit.Path) bool {
+	return !slices.ContainsFunc(addersOf(m.tx.Find(p)), func(n int) bool { return n <= 0 || receipt.IsAnyMerge(m.markerOf(n)) })
+}
+
+// addersOf returns the commits whose amounts a counter holds, and none for anything else.
+func addersOf(o *state.Object) (commits []int) {
+	if o == nil {
+		return nil
 	}
-	target, ok := m.tx.Doc().History.Number(repair.TargetOf(m.markerOf(n)))
-	return ok && m.hasLost(target)
+	if c, ok := o.Content.(*state.Counter); ok {
+		for _, dot := range c.Dots {
+			commits = append(commits, dot.Commit)
+		}
+	}
+	return commits
 }

@@ -6,6 +6,7 @@
 //	$merged:TWIN/KEY      a receipt: see Receipt.Encode
 //	$merged:TWIN/NUMBER   the same from the digest on, numbered from 0: all that release 0.6.0 reads and writes
 //	$merged:TWIN/HASH     a tally: the sum that merges have added to the counter whose path has this hash
+//	$merged:TWIN/HASH.given   the amount of that counter which the page has from their template
 //
 // Invariant: the merges that stand form a chain, and follow from the page's state alone.
 package receipt
@@ -115,6 +116,21 @@ func (r Record) Path() []state.Name {
 // PathOf returns those that lead to a receipt.
 func (r Record) PathOf(key Key) []state.Name {
 	return append(r.Path(), state.Name{Key: key.String(), Kind: commit.Register})
+}
+
+// TallyOf returns those that lead to the tally of a counter.
+func (r Record) TallyOf(counter []state.Name) []state.Name {
+	return append(r.Path(), state.Name{Key: hashOf(counter), Kind: commit.Counter})
+}
+
+// GivenOf returns those that lead to the amount that a counter has from the template.
+func (r Record) GivenOf(counter []state.Name) []state.Name {
+	return append(r.Path(), state.Name{Key: hashOf(counter) + ".given", Kind: commit.Register})
+}
+
+func hashOf(path []state.Name) string {
+	hash := sha256.Sum256([]byte(state.PathKey(path)))
+	return hex.EncodeToString(hash[:16])
 }
 
 // Read returns a page's record of a twin. It skips malformed receipts.

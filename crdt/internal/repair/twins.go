@@ -34,7 +34,7 @@ func (c *correction) correctMerge() {
 	lost, hasLost := record.Loser(c.own.marker)
 	switch kind := c.target.Kind; {
 	case !hasLost:
-	case kind == commit.Counter && slices.ContainsFunc(c.target.Dots, c.isOwn):
+	case kind == commit.Counter && slices.ContainsFunc(c.target.Dots, c.isOwn) && !c.talliesGrowth(record):
 		c.settle(state.Sum{}, append(c.repairs(marker.Correction, c.own), c.own))
 	case c.target.ordered():
 		c.withdraw(c.mergesInto(c.successors(record)))
@@ -42,6 +42,13 @@ func (c *correction) correctMerge() {
 		lost.Withdrawn = true
 		c.Add(c.path, commit.Op{Code: commit.OpSet, Data: lost.Encode()})
 	}
+}
+
+// talliesGrowth reports whether the object is the tally of a grow-only counter. Both are left to the next merge.
+func (c *correction) talliesGrowth(record receipt.Record) bool {
+	return slices.ContainsFunc(c.own.effects, func(e *effect) bool {
+		return e.path[len(e.path)-1].Kind == commit.GrowCounter && slices.Equal(c.path, record.TallyOf(e.path))
+	})
 }
 
 // helpWithdraw deletes a copy whose steward may be away, if a standing merge has read the same content. Any number of

@@ -1,0 +1,126 @@
+package crdt_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
+)
+
+// A desk is one device's replicas of a page, which comes first, and of its twins.
+type desk []*replica
+
+// desks gives some devices the same documents. The page has the word "a", the first twin "b", and so on.
+func desks(t *testing.T, devices, docs int) []desk {
+	all := make([]desk, devices)
+	for doc := range docs {
+		replicas := group(t, devices+doc) // further members give it another ID
+		replicas[0].jot(string(rune('a' + doc)))
+		sync(t, replicas...)
+		for i := range all {
+			all[i] = append(all[i], replicas[i])
+		}
+	}
+	return all
+}
+
+// jot puts a word at the start of a text and a list, and counts it in both kinds of counter.
+func (r *replica) jot(word string) {
+	r.edit(func(tx *crdt.Tx) {
+		tx.Text("text").Insert(0, word+"\n")
+		tx.List("list").Insert(0, word)
+		tx.Counter("count").Add(1)
+		tx.GrowCounter("grown").Add(1)
+	})
+}
+
+// hasOnce checks that a document has these words, in any order, and has counted each once.
+func (r *replica) hasOnce(words ...string) {
+	r.t.Helper()
+	v := r.View()
+	lines := slices.Sorted(strings.FieldsSeq(v["text"].(string)))
+	items := slices.Sorted(strings.FieldsSeq(strings.Trim(fmt.Sprint(v["list"]), "[]")))
+	if n := int64(len(words)); !slices.Equal(lines, words) || !slices.Equal(items, words) || v["count"] != n || v["grown"] != n {
+		r.t.Fatalf("the page has %q, %v, %v and %v, want %v", v["text"], v["list"], v["count"], v["grown"], words)
+	}
+}
+
+// correct seals the open edits, and then the corrections that they and some arrivals call for.
+func (r *replica) correct(applied []block.Block) {
+	for {
+		b, _, err := r.Seal(r.key, 0)
+		switch must.Succeed(r.t, err); {
+		case b.Size() > 0:
+			r.keep(b)
+		case r.CrossesUndo(applied):
+			must.Succeed(r.t, r.CorrectUndos(applied))
+			applied = nil
+		default:
+			return
+		}
+	}
+}
+
+// merge merges twins into one of the documents, in the order of a workspace.
+func (d desk) merge(into int, twins ...int) {
+	for i := range twins {
+		for _, twin := range slices.Concat(twins[i:i+1], twins[:i+1]) {
+			must.Get(d[into].Absorb(d[twin].Doc))
+			d[into].correct(nil)
+		}
+	}
+}
+
+func (d desk) fetch(others ...desk) {
+	for _, other := range others {
+		for doc, r := range d {
+			r.correct(r.pull(other[doc]).Applied)
+		}
+	}
+}
+
+func meet(all ...desk) {
+	for range 3 { // for the edits, their corrections, and those of the corrections
+		for _, d := range all {
+			d.fetch(all...)
+		}
+	}
+}
+
+func TestAGrowOnlyCounterIsMergedOnce(t *testing.T) {
+	all := desks(t, 3, 2)
+	ann, bob, cem := all[0], all[1], all[2]
+	ann.merge(0, 1)
+	bob.merge(0, 1)
+	meet(all...)
+
+	// Both take the excess back at once, and each has seen an addition that the other has not.
+	ann[0].jot("x")
+	bob[0].jot("y")
+	ann.merge(0, 1)
+	bob.merge(0, 1)
+	ann[0].hasOnce("a", "b", "x")
+	cem[0].jot("z")
+	meet(all...)
+	cem.merge(0, 1)
+	cem[0].hasOnce("a", "b", "x", "y", "z")
+}
+
+func TestAWithdrawalBringsNoRemovedCounterBack(t *testing.T) {
+	all := desks(t, 3, 2)
+	ann, bob, cem := all[0], all[1], all[2]
+	ann.merge(0, 1)
+	bob.merge(0, 1)
+	cem.fetch(ann, bob)
+	cem[0].edit(func(tx *crdt.Tx) { tx.Remove("count"); tx.Remove("grown") })
+	cem.merge(0, 1)
+	meet(all...)
+	cem.merge(0, 1)
+	if v := cem[0].View(); v["count"] != nil || v["grown"] != nil {
+		t.Errorf("the counters are back with %v and %v", v["count"], v["grown"])
+	}
+}
