@@ -7,8 +7,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
 )
 
-// Absorb adds the content of another document, or its changes since the last call. Of concurrent calls one stands, and
-// [Doc.CorrectUndos] withdraws the others; call it again then. It returns the paths of the values that both have changed:
+// Absorb adds the content of another document, or its changes since the last call. Of concurrent calls one stands.
+// Any writer withdraws the others by a further call, followed by [Doc.CorrectUndos]. It returns the paths of the values that both have changed:
 // d keeps its own register there, and may get a line or element twice.
 // Seal as for [Doc.Transact]. The error is [ErrMissing] if d has absorbed a version that twin lacks.
 func (d *Doc) Absorb(twin *Doc) (conflicts [][]string, err error) {
@@ -16,7 +16,7 @@ func (d *Doc) Absorb(twin *Doc) (conflicts [][]string, err error) {
 		conflicts, err = d.absorb(&tx.edits, twin)
 		return err
 	})
-	d.migrations.Reset() // the twin's receipts may beat those of earlier merges
+	d.migrations.Reset() // it may have marked a lost merge, or brought receipts that beat earlier ones
 	return conflicts, err
 }
 

@@ -110,6 +110,28 @@ func TestAGrowOnlyCounterIsMergedOnce(t *testing.T) {
 	cem[0].hasOnce("a", "b", "x", "y", "z")
 }
 
+func TestAnyWriterWithdrawsALostMerge(t *testing.T) {
+	all := desks(t, 4, 2)
+	ann, bob, cem, dan := all[0], all[1], all[2], all[3]
+	ann[1].jot("x")
+	bob[1].jot("y")
+	ann.merge(0, 1)
+	bob.merge(0, 1)
+	for _, d := range []desk{cem, dan} {
+		d.fetch(ann, bob)
+		d.merge(0, 1)
+		d[0].hasOnce("a", "b", "x", "y")
+	}
+
+	meet(cem, dan)
+	cem.merge(0, 1)
+	cem[0].hasOnce("a", "b", "x", "y")
+	for _, d := range []desk{ann, bob} {
+		d.fetch(cem)
+		d[0].hasOnce("a", "b", "x", "y")
+	}
+}
+
 func TestAWithdrawalBringsNoRemovedCounterBack(t *testing.T) {
 	all := desks(t, 3, 2)
 	ann, bob, cem := all[0], all[1], all[2]

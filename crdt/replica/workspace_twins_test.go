@@ -102,6 +102,29 @@ func TestTwinsLeaveARepeatedMergeToItsCorrection(t *testing.T) {
 	})
 }
 
+func TestTwinsArePutRightWhileTheirMergersAreAway(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		offline(o.ann, o.bob, o.cem)
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+		edit(t, o.bob.open(ids[1]), jot("x"))
+		o.bob.merges("xb/a [x b a] 3, 0 conflicts")
+		o.ann.carry(ids[0], o.cem)
+		o.bob.carry(ids[0], o.cem)
+		moment() // the twin arrives only after Cem's first try
+		o.bob.carry(ids[1], o.cem)
+		moment()
+		v := view(t, o.cem.open(ids[0]))
+		if got := fmt.Sprintf("%q %v %v", v["text"], v["list"], v["count"]); got != `"xb\na" [x b a] 3` {
+			t.Errorf("the page has %s", got)
+		}
+
+		online(o.ann, o.bob, o.cem)
+		o.ann.hasTwins(0)
+		o.ann.merges("xb/a [x b a] 3, 0 conflicts")
+	})
+}
+
 func TestTwinsAreCorrectedAfterAHold(t *testing.T) {
 	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
 		page := o.twins(o.ann, o.bob)[0]

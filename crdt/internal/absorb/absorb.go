@@ -57,6 +57,9 @@ func Into(tx *edit.Tx, twin *core.Doc) (conflicts [][]string, _ error) {
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		m.object(tx.PathOf(all[key].path), m.base.values[key], now.values[key])
 	}
+	for _, lost := range m.record.Pending(page.ID) { // a correction deletes its insertions
+		tx.Put(tx.PathOf(m.record.WithdrawalOf(lost.Key)), commit.OpSet, true)
+	}
 	if m.base.digest != now.digest || len(tx.Edits) > 0 {
 		m.write(r)
 	}

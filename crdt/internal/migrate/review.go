@@ -138,13 +138,14 @@ func (v *Reviewer) lostMerges(read *core.Reader) (firsts []int) {
 	for _, record := range receipt.All(d.State.Root, d.ID) {
 		for _, r := range record.Lost {
 			n, m := r.Commit, record.Marker(r.Key)
-			if n <= 0 || read.Marker(n) != m {
+			isReplaced := r.Withdrawer > 0 && receipt.IsAnyMerge(read.Marker(r.Withdrawer))
+			if n <= 0 || read.Marker(n) != m || (r.Withdrawn && !isReplaced) {
 				continue
 			}
 			for read.Marker(h.Graph.Parents(nil, n)[0]) == m {
 				n = h.Graph.Parents(nil, n)[0]
 			}
-			if h.AuthorOf(n) == d.Author || !v.mayCorrect(h.AuthorOf(n)) || record.Repeats(r) {
+			if h.AuthorOf(n) == d.Author || !v.mayCorrect(h.AuthorOf(n)) || (isReplaced && h.AuthorOf(r.Withdrawer) == d.Author) {
 				firsts = append(firsts, n)
 			}
 		}

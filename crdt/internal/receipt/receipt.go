@@ -3,10 +3,11 @@
 //
 // The record lies among the members' names, which every release hides from apps and exports:
 //
-//	$merged:TWIN/KEY      a receipt: see Receipt.Encode
-//	$merged:TWIN/NUMBER   the same from the digest on, numbered from 0: all that release 0.6.0 reads and writes
-//	$merged:TWIN/HASH     a tally: the sum that merges have added to the counter whose path has this hash
-//	$merged:TWIN/HASH.given   the amount of that counter which the page has from their template
+//	$merged:TWIN/KEY            a receipt: see Receipt.Encode
+//	$merged:TWIN/KEY.withdrawn  true, once that merge is withdrawn
+//	$merged:TWIN/NUMBER         the receipt from the digest on, numbered from 0: all that release 0.6.0 reads and writes
+//	$merged:TWIN/HASH           a tally: the sum that merges have added to the counter whose path has this hash
+//	$merged:TWIN/HASH.given     the amount of that counter which the page has from their template
 //
 // Invariant: the merges that stand form a chain, and follow from the page's state alone.
 package receipt
@@ -31,8 +32,10 @@ const (
 	recordPrefix = "$merged:"
 	markerPrefix = marker.Migration + recordPrefix
 
+	withdrawnSuffix = ".withdrawn"
+
 	keySize    = 8
-	headerSize = 1 + 2*keySize
+	headerSize = 2 * keySize
 	idSize     = len(commit.ID{})
 )
 
@@ -51,29 +54,27 @@ func parseKey(text string) (Key, bool) {
 
 // A Receipt names a version of the twin that a merge has read.
 type Receipt struct {
-	Key       Key
-	Commit    int // that has written it
-	Withdrawn bool
-	Parent    Key // the last receipt that stood for its author
-	Page      Key // into which the twin was merged
-	Digest    commit.Digest
-	Gen       uint64 // the twin's greatest; it tells heads that are compacted from those that have yet to arrive
-	Heads     []commit.ID
+	Key        Key
+	Commit     int // that has written it
+	Withdrawn  bool
+	Withdrawer int // the commit that has marked it so
+	Parent     Key // the last receipt that stood for its author
+	Page       Key // into which the twin was merged
+	Digest     commit.Digest
+	Gen        uint64 // the twin's greatest; it tells heads that are compacted from those that have yet to arrive
+	Heads      []commit.ID
 }
 
 // Encode returns the value of a receipt's register:
 //
-//	1 if it is withdrawn, else 0; parent (8 bytes); page (8); digest (32); generation (8, big-endian); heads (32 each)
+//	parent (8 bytes); page (8); digest (32); generation (8, big-endian); heads (32 each)
 func (r Receipt) Encode() []byte { return r.encodeFrom(0) }
 
 // EncodeNumbered returns that of its numbered register.
 func (r Receipt) EncodeNumbered() []byte { return r.encodeFrom(headerSize) }
 
 func (r Receipt) encodeFrom(offset int) []byte {
-	data := slices.Concat([]byte{0}, r.Parent[:], r.Page[:], r.Digest[:])
-	if r.Withdrawn {
-		data[0] = 1
-	}
+	data := slices.Concat(r.Parent[:], r.Page[:], r.Digest[:])
 	data = binary.BigEndian.AppendUint64(data, r.Gen)
 	for _, id := range r.Heads {
 		data = append(data, id[:]...)
@@ -91,7 +92,7 @@ func decode(dot state.Dot, header int) (r Receipt, ok bool) {
 	}
 	r = Receipt{Commit: dot.Commit, Digest: commit.Digest(data[header:]), Gen: binary.BigEndian.Uint64(data[heads-8:])}
 	if header > 0 {
-		r.Withdrawn, r.Parent, r.Page = data[0] != 0, Key(data[1:]), Key(data[1+keySize:])
+		r.Parent, r.Page = Key(data), Key(data[keySize:])
 	}
 	for id := range slices.Chunk(data[heads:], idSize) {
 		r.Heads = append(r.Heads, commit.ID(id))
@@ -116,6 +117,11 @@ func (r Record) Path() []state.Name {
 // PathOf returns those that lead to a receipt.
 func (r Record) PathOf(key Key) []state.Name {
 	return append(r.Path(), state.Name{Key: key.String(), Kind: commit.Register})
+}
+
+// WithdrawalOf returns those that lead to the mark of a withdrawn receipt.
+func (r Record) WithdrawalOf(key Key) []state.Name {
+	return append(r.Path(), state.Name{Key: key.String() + withdrawnSuffix, Kind: commit.Register})
 }
 
 // TallyOf returns those that lead to the tally of a counter.
@@ -176,12 +182,17 @@ func receiptsIn(record *state.Object) (list []Receipt) {
 			continue
 		}
 
-		// Several values are one receipt that was withdrawn or passed on twice. The greatest is the withdrawn one.
+		// Several values are one receipt that was passed on twice, or forged. All replicas take the same.
 		dot := slices.MaxFunc(o.Content.(*state.Register).Dots, func(a, b state.Dot) int { return strings.Compare(a.Value, b.Value) })
-		if r, ok := decode(dot, headerSize); ok {
-			r.Key = key
-			list = append(list, r)
+		r, ok := decode(dot, headerSize)
+		if !ok {
+			continue
 		}
+		r.Key = key
+		if mark := record.Child(state.Name{Key: o.Name.Key + withdrawnSuffix, Kind: commit.Register}); mark != nil && mark.Content.Live() {
+			r.Withdrawn, r.Withdrawer = true, mark.Content.(*state.Register).Dots[0].Commit
+		}
+		list = append(list, r)
 	}
 	return list
 }
@@ -251,9 +262,9 @@ func (r Record) Loser(m string) (Receipt, bool) {
 	return r.Lost[i], true
 }
 
-// Repeats reports whether a lost merge has yet to be withdrawn, and has read the same content as one that stands.
-func (r Record) Repeats(lost Receipt) bool {
-	return !lost.Withdrawn && slices.ContainsFunc(r.Standing, func(x Receipt) bool { return x.Digest == lost.Digest })
+// Pending returns the merges into a page that have lost, and have yet to be withdrawn.
+func (r Record) Pending(page commit.ID) []Receipt {
+	return slices.DeleteFunc(slices.Clone(r.Lost), func(x Receipt) bool { return x.Withdrawn || x.Page != Key(page[:]) })
 }
 
 // IsAnyMerge reports whether a marker is that of a merge of any twin, by any release.

@@ -12,6 +12,7 @@ import (
 
 // A merge of a twin is a migration without rivals by name, since its result depends on another document. The receipts
 // decide whether it has lost. It is then withdrawn whole, and a further merge brings what only it had read.
+// Its steward does the first and then the second. Any other writer begins with the merge, which marks the lost one.
 
 // mergesTwin reports whether the changeset is a merge that package receipt ranks.
 func (s *changeset) mergesTwin() bool {
@@ -32,16 +33,22 @@ func (r *ranking) record(merge *changeset) receipt.Record {
 func (c *correction) correctMerge() {
 	record := c.record(c.own)
 	lost, hasLost := record.Loser(c.own.marker)
-	switch kind := c.target.Kind; {
+	switch {
 	case !hasLost:
-	case kind == commit.Counter && slices.ContainsFunc(c.target.Dots, c.isOwn) && !c.talliesGrowth(record):
-		c.settle(state.Sum{}, append(c.repairs(marker.Correction, c.own), c.own))
 	case c.target.ordered():
 		c.withdraw(c.mergesInto(c.successors(record)))
+	case c.isReplaced(lost): // that merge has put the counters right
+	case c.target.Kind == commit.Counter && slices.ContainsFunc(c.target.Dots, c.isOwn) && !c.talliesGrowth(record):
+		c.settle(state.Sum{}, append(c.repairs(marker.Correction, c.own), c.own))
 	case slices.Equal(c.path, record.PathOf(lost.Key)) && !lost.Withdrawn:
-		lost.Withdrawn = true
-		c.Add(c.path, commit.Op{Code: commit.OpSet, Data: lost.Encode()})
+		mark, _ := commit.AppendValue(nil, true) // a valid value
+		c.Add(record.WithdrawalOf(lost.Key), commit.Op{Code: commit.OpSet, Data: mark})
 	}
+}
+
+// isReplaced reports whether a later merge, and not the steward, has marked a lost one as withdrawn.
+func (c *correction) isReplaced(lost receipt.Receipt) bool {
+	return lost.Withdrawer > 0 && receipt.IsAnyMerge(c.MarkOf(lost.Withdrawer))
 }
 
 // talliesGrowth reports whether the object is the tally of a grow-only counter. Both are left to the next merge.
@@ -51,12 +58,11 @@ func (c *correction) talliesGrowth(record receipt.Record) bool {
 	})
 }
 
-// helpWithdraw deletes a copy whose steward may be away, if a standing merge has read the same content. Any number of
-// writers may do that, since it inserts nothing.
+// helpWithdraw deletes the insertions of a replaced merge, whose steward may be away. Any number of writers may do that,
+// since it inserts nothing.
 func (c *correction) helpWithdraw() {
-	record := c.record(c.own)
-	lost, hasLost := record.Loser(c.own.marker)
-	if hasLost && record.Repeats(lost) && c.target.ordered() && c.steward() != c.Author {
+	lost, hasLost := c.record(c.own).Loser(c.own.marker)
+	if hasLost && c.isReplaced(lost) && c.target.ordered() && c.steward() != c.Author {
 		c.isHelping = true
 		c.repair(marker.Correction, c.correctMerge)
 	}

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/inspect"
@@ -179,32 +181,49 @@ func (w *Workspace) absorb(ctx context.Context, pageID, twinID commit.ID) (confl
 // mergeAgainTime bounds the merge that follows a withdrawal, which may have to fetch its twin.
 const mergeAgainTime = time.Minute
 
-// MergeAgain merges, in the background, the twins of which a change has withdrawn a merge: only that may have read some of
-// their edits. A twin that lacks the standing version is tried again when commits arrive. After another failure, or a
-// restart, it is listed as due. The document is locked.
+// standInTime is the least time that a device leaves to the author of a lost merge. It waits up to twice as long, so
+// that several devices seldom step in at once.
+const standInTime = 3 * time.Second
+
+// MergeAgain merges, in the background, the twins of which a change has withdrawn a merge, or has made one lose. That
+// withdraws the merge if its author is away, and brings the edits that only it had read. A twin that lacks a merged version is
+// tried again when commits arrive. After another failure, or a restart, it is listed as due. The document is locked.
 func (d *Doc) MergeAgain(c *stored.Change) {
 	w := d.Workspace()
 	if w == nil {
 		return
 	}
 	if page := d.owedTo.Load(); page != nil && len(c.Report.Applied) > 0 {
-		d.set.Spawn(func() { w.mergeAgain(page, d.id) })
+		d.set.Spawn(func() { w.mergeAgain(page, d.id, 0) })
 	}
 
-	twins, err := inspect.WithdrawnTwins(c.State.Core, c.Own)
-	if err != nil {
-		d.set.Log.Info("find withdrawn merges", "doc", d.id, "err", err)
+	if c.State.Core.Role(commit.AuthorOf(c.Key)) < commit.Write {
+		return
 	}
-	for _, id := range twins {
-		page := new(d.id)
-		d.set.Spawn(func() { w.mergeAgain(page, id) })
+
+	mergeDisputed := func(commits []block.Block, wait time.Duration) {
+		twins, err := inspect.DisputedTwins(c.State.Core, commits)
+		if err != nil {
+			d.set.Log.Info("find lost merges", "doc", d.id, "err", err)
+		}
+		for _, id := range twins {
+			d.set.Spawn(func() { w.mergeAgain(new(d.id), id, wait) })
+		}
 	}
+	mergeDisputed(c.Own, 0)
+	mergeDisputed(c.Report.Applied, standInTime+rand.N(standInTime))
 }
 
-func (w *Workspace) mergeAgain(page *commit.ID, twinID commit.ID) {
-	ctx, cancel := context.WithTimeout(context.Background(), mergeAgainTime)
+func (w *Workspace) mergeAgain(page *commit.ID, twinID commit.ID, wait time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), wait+mergeAgainTime)
 	defer cancel()
 	err := w.Call(ctx, "merge a twin in", func(ctx context.Context, _ *workspace.Listing) error {
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+
 		twin := w.local(ctx, twinID)
 		if twin != nil {
 			twin.owedTo.Store(page)
