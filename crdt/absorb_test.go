@@ -2,6 +2,7 @@ package crdt_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -144,5 +145,73 @@ func TestAWithdrawalBringsNoRemovedCounterBack(t *testing.T) {
 	cem.merge(0, 1)
 	if v := cem[0].View(); v["count"] != nil || v["grown"] != nil {
 		t.Errorf("the counters are back with %v and %v", v["count"], v["grown"])
+	}
+}
+
+func TestATwinOfTwoTwinsCountsOnce(t *testing.T) {
+	for _, order := range [][]int{{1, 2, 3}, {2, 1, 3}} {
+		all := desks(t, 2, 4)
+		ann, bob := all[0], all[1]
+		ann.merge(1, 3)
+		bob[3].jot("x")
+		bob.merge(2, 3)
+		meet(all...)
+		ann.merge(0, order...)
+		ann[0].hasOnce("a", "b", "c", "d", "x")
+
+		bob[3].jot("y")
+		bob.merge(1, 3)
+		bob.merge(2, 3)
+		meet(all...)
+		ann.merge(0, order...)
+		ann[0].hasOnce("a", "b", "c", "d", "x", "y")
+	}
+}
+
+// The page's text equals the twin's only since both have merged a third document. One of these merges is withdrawn.
+func TestAnEqualTextOfAThirdTwinStays(t *testing.T) {
+	ann := desks(t, 1, 3)[0]
+	for _, r := range ann[:2] {
+		r.edit(func(tx *crdt.Tx) { tx.Remove("text") })
+	}
+	ann.merge(0, 2)
+	ann.merge(1, 2)
+	ann.merge(0, 1, 2)
+	if text := ann[0].View()["text"]; text != "c\n" {
+		t.Errorf("the page has %q", text)
+	}
+}
+
+// Four devices edit four documents, merge them and meet in pairs. One must then get the page right alone, and the others keep it so.
+func TestTwinsCountOnceInRandomHistories(t *testing.T) {
+	for seed := range uint64(60) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(seed, 0))
+			all := desks(t, 4, 4)
+			words := []string{"a", "b", "c", "d"}
+			for step := range 30 {
+				switch d := all[rng.IntN(4)]; rng.IntN(7) {
+				case 0, 1:
+					words = append(words, fmt.Sprintf("w%02d", step))
+					d[rng.IntN(4)].jot(words[len(words)-1])
+				case 2, 3:
+					d.fetch(all[rng.IntN(4)])
+				case 4:
+					d.merge(1+rng.IntN(2), 3)
+				case 5:
+					d.merge(0, 1+rng.IntN(2), 3)
+				case 6:
+					d.merge(0, 1, 2, 3)
+				}
+			}
+
+			all[0].fetch(all...)
+			all[0].merge(0, 1, 2, 3)
+			all[0][0].hasOnce(words...)
+
+			meet(all...)
+			all[1].merge(0, 1, 2, 3)
+			all[1][0].hasOnce(words...)
+		})
 	}
 }

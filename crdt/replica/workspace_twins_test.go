@@ -224,6 +224,36 @@ func TestATwinOfTwoPagesCountsOnce(t *testing.T) {
 	})
 }
 
+func TestATwinOfTwoTwinsCountsOnce(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		var ids []string
+		for i := range 4 {
+			ids = append(ids, must.Get(o.bob.acme().Create(o.ctx, fmt.Sprint(i))).ID().String())
+		}
+		slices.SortFunc(ids, func(a, b string) int { return o.bob.open(a).ID().Compare(o.bob.open(b).ID()) })
+		for i, id := range ids {
+			edit(t, o.bob.open(id), jot(string(rune('a'+i))))
+		}
+		offline(o.bob)
+		mergeOnly := func(want string, docs ...int) {
+			o.bob.forge(func(tx *crdt.Tx) {
+				for i, id := range ids {
+					tx.Map("docs").Map(id).Remove("merged")
+					tx.Map("docs").Map(id).Set("name", fmt.Sprint(i))
+				}
+				for _, i := range docs {
+					tx.Map("docs").Map(ids[i]).Set("name", "today")
+				}
+			})
+			o.bob.merges(want)
+		}
+		mergeOnly("d/b [d b] 2, 0 conflicts", 1, 3)
+		edit(t, o.bob.open(ids[3]), jot("x"))
+		mergeOnly("xd/c [x d c] 3, 0 conflicts", 2, 3)
+		mergeOnly("xd/c/b/a [x d c b a] 5, 0 conflicts", 0, 1, 2, 3)
+	})
+}
+
 // Members edit the twins and merge them while they are apart, in random order. Each word must end up in the page once.
 func TestTwinsMergeOnceInRandomHistories(t *testing.T) {
 	for seed := range uint64(12) {

@@ -1,9 +1,9 @@
 // Package absorb merges the content of one document, the twin, into another, the page. They share no commit, so it
 // compares contents and writes ordinary edits. docs/protocols/workspaces.md has the rules.
 //
-// Read absorb.go first. content.go reads the twin, base.go finds the part that the page has, template.go the part that
-// both began with, and tally.go does so for counters, with grow.go for grow-only ones. sequence.go merges texts and lists,
-// where passage.go finds them.
+// Read absorb.go first. content.go reads the twin, and omit.go leaves out what another twin has brought too. base.go finds
+// the part that the page has, template.go the part that both began with, and tally.go does so for counters, with grow.go
+// for grow-only ones. sequence.go merges texts and lists, where passage.go finds them.
 //
 // Invariant: a merge removes from the page only zero values, and content that the twin has had and removed.
 package absorb
@@ -39,17 +39,18 @@ type merging struct {
 // Into adds the edits that the document of tx lacks of a twin, and none if it lacks nothing. It returns the paths of the
 // values that both have changed.
 func Into(tx *edit.Tx, twin *core.Doc) (conflicts [][]string, _ error) {
-	now, err := contentOf(twin)
+	page := tx.Doc()
+	omitted := omissions(page, twin)
+	now, err := contentOf(twin, omitted)
 	if err != nil {
 		return nil, err
 	}
-	page := tx.Doc()
 	m := &merging{tx: tx, twin: twin, read: page.Reader(), record: receipt.Read(page.State.Root, page.ID, twin.ID.String())}
 	if err := m.findBase(now); err != nil {
 		return nil, err
 	}
 
-	r := m.receiptFor(now)
+	r := m.receiptFor(now, omitted)
 	tx.Marker = m.record.Marker(r.Key)
 	all := m.leftovers()
 	maps.Copy(all, m.base.values)
@@ -67,11 +68,15 @@ func Into(tx *edit.Tx, twin *core.Doc) (conflicts [][]string, _ error) {
 }
 
 // receiptFor returns the receipt of this merge. Its key differs from that of every other merge, also of an equal one.
-func (m *merging) receiptFor(now content) receipt.Receipt {
+func (m *merging) receiptFor(now content, omitted []receipt.Key) receipt.Receipt {
 	page, h := m.tx.Doc(), m.twin.History
-	r := receipt.Receipt{Page: receipt.Key(page.ID[:]), Digest: now.digest, Gen: uint64(slices.Max(h.Gens)), Heads: h.Named(m.twin.Rules.Tips())}
-	if n := len(m.record.Standing); n > 0 {
-		r.Parent = m.record.Standing[n-1].Key
+	r := receipt.Receipt{
+		Parent:  m.record.Latest().Key,
+		Page:    receipt.Key(page.ID[:]),
+		Omitted: omitted,
+		Digest:  now.digest,
+		Gen:     uint64(slices.Max(h.Gens)),
+		Heads:   h.Named(m.twin.Rules.Tips()),
 	}
 	sum := sha256.Sum256(fmt.Append(r.Encode(), page.Author, page.History.Named(page.Rules.Tips())))
 	r.Key = receipt.Key(sum[:])
@@ -87,13 +92,15 @@ func (m *merging) write(r receipt.Receipt) {
 	m.tx.Remove(record, strconv.Itoa(m.record.Free+1))
 }
 
-// markerOf returns the marker of a commit of the page, or "" if that is compacted or still open.
-func (m *merging) markerOf(n int) string {
-	if n <= 0 || n >= m.tx.Doc().History.Count() {
+// markerOf returns the marker of a commit, or "" if that is compacted or still open.
+func markerOf(d *core.Doc, read *core.Reader, n int) string {
+	if n <= 0 || n >= d.History.Count() {
 		return ""
 	}
-	return m.read.Marker(n)
+	return read.Marker(n)
 }
+
+func (m *merging) markerOf(n int) string { return markerOf(m.tx.Doc(), m.read, n) }
 
 func (m *merging) isMerge(n int) bool { return m.record.IsMerge(m.markerOf(n)) }
 

@@ -58,10 +58,11 @@ func headsOf(h *history.History, receipts []receipt.Receipt) (heads []commit.ID)
 	return heads
 }
 
+// contentAt reads a version of the twin as the last merge did.
 func (m *merging) contentAt(version []int) (content, error) {
 	past, err := m.twin.At(m.twin.History.Named(version))
 	if err != nil {
 		return content{}, err
 	}
-	return contentOf(past)
+	return contentOf(past, m.record.Latest().Omitted)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
 	"github.com/p2pnode/p2pnode/crdt/internal/cursor"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
+	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/richtext"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
@@ -31,7 +32,8 @@ type value struct {
 	total    state.Sum             // of a counter
 }
 
-func contentOf(d *core.Doc) (content, error) {
+// contentOf reads a document without the insertions of some of its merges.
+func contentOf(d *core.Doc, omitted []receipt.Key) (content, error) {
 	texts := richtext.New(d, cursor.NewFinder(d))
 	values := make(map[string]value)
 	digest := sha256.New()
@@ -48,6 +50,9 @@ func contentOf(d *core.Doc) (content, error) {
 		v := valueOf(d.History, o)
 		var err error
 		if v.marks, err = marksOf(texts, o); err != nil {
+			return content{}, err
+		}
+		if err := v.omit(d, o, omitted); err != nil {
 			return content{}, err
 		}
 		values[state.PathKey(v.path)] = v
@@ -89,13 +94,23 @@ func marksOf(texts *richtext.Texts, o *state.Object) (map[string]marks.Mark, err
 		return nil, nil
 	}
 	found, err := texts.Find(o.Marks())
-	byID := make(map[string]marks.Mark)
-	for _, mark := range found {
+	return byID(found), err
+}
+
+// byID leaves out the empty marks.
+func byID(list []marks.Mark) map[string]marks.Mark {
+	found := make(map[string]marks.Mark)
+	for _, mark := range list {
 		if !mark.IsEmpty() {
-			byID[mark.ID] = mark
+			found[mark.ID] = mark
 		}
 	}
-	return byID, err
+	return found
+}
+
+// movedMarks returns the marks of a text after some splices.
+func (v value) movedMarks(splices []marks.Splice) []marks.Mark {
+	return marks.Of(slices.Collect(maps.Values(v.marks))).Moved(splices...).All()
 }
 
 // encode returns the value's part of a digest. Receipts store digests, so it must not change.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/internal/anchor"
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
+	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/richtext"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
@@ -22,8 +23,11 @@ func (m *merging) text(p *edit.Path, was, now value) {
 	}
 	l := m.layoutOf(p, strings.Split(m.own(p).data, ""), true)
 	wanted := units(strings.Split(now.data, ""))
-	old := passage{wanted, l.kept} // an equal text counts once
-	if !slices.Equal(l.at(l.kept), wanted) {
+
+	// An equal text counts once. But if the twin has absorbed another, the page's text may stem from that too, by a merge
+	// that is about to lose.
+	old := passage{wanted, l.kept}
+	if !slices.Equal(l.at(l.kept), wanted) || receipt.HasAny(m.twin.State.Root) {
 		old = m.find(p, l, strings.Split(was.data, ""), wanted)
 	}
 
@@ -33,8 +37,7 @@ func (m *merging) text(p *edit.Path, was, now value) {
 		wanted = append(wanted, "\n")
 	}
 	w := m.rewrite(p, l, old, wanted)
-	moved := marks.Of(slices.Collect(maps.Values(was.marks))).Moved(w.splices...)
-	m.format(p, w.places, moved.All(), now.marks)
+	m.format(p, w.places, was.movedMarks(w.splices), now.marks)
 }
 
 func (u units) endsLine() bool { return len(u) == 0 || u[len(u)-1] == "\n" }

@@ -34,9 +34,8 @@ const (
 
 	withdrawnSuffix = ".withdrawn"
 
-	keySize    = 8
-	headerSize = 2 * keySize
-	idSize     = len(commit.ID{})
+	keySize = 8
+	idSize  = len(commit.ID{})
 )
 
 // Key names a receipt, or is the beginning of a page's ID. The zero Key stands for none.
@@ -57,9 +56,10 @@ type Receipt struct {
 	Key        Key
 	Commit     int // that has written it
 	Withdrawn  bool
-	Withdrawer int // the commit that has marked it so
-	Parent     Key // the last receipt that stood for its author
-	Page       Key // into which the twin was merged
+	Withdrawer int   // the commit that has marked it so
+	Parent     Key   // the last receipt that stood for its author
+	Page       Key   // into which the twin was merged
+	Omitted    []Key // the twin's own merges, whose insertions were not read
 	Digest     commit.Digest
 	Gen        uint64 // the twin's greatest; it tells heads that are compacted from those that have yet to arrive
 	Heads      []commit.ID
@@ -67,33 +67,51 @@ type Receipt struct {
 
 // Encode returns the value of a receipt's register:
 //
-//	parent (8 bytes); page (8); digest (32); generation (8, big-endian); heads (32 each)
-func (r Receipt) Encode() []byte { return r.encodeFrom(0) }
+//	parent (8 bytes); page (8); the omitted (8 each); 8 zeros; digest (32); generation (8, big-endian); heads (32 each)
+func (r Receipt) Encode() []byte {
+	var header []byte
+	for _, key := range slices.Concat([]Key{r.Parent, r.Page}, r.Omitted, []Key{{}}) {
+		header = append(header, key[:]...)
+	}
+	return r.encodeAfter(header)
+}
 
 // EncodeNumbered returns that of its numbered register.
-func (r Receipt) EncodeNumbered() []byte { return r.encodeFrom(headerSize) }
+func (r Receipt) EncodeNumbered() []byte { return r.encodeAfter(nil) }
 
-func (r Receipt) encodeFrom(offset int) []byte {
-	data := slices.Concat(r.Parent[:], r.Page[:], r.Digest[:])
-	data = binary.BigEndian.AppendUint64(data, r.Gen)
+func (r Receipt) encodeAfter(header []byte) []byte {
+	data := binary.BigEndian.AppendUint64(append(header, r.Digest[:]...), r.Gen)
 	for _, id := range r.Heads {
 		data = append(data, id[:]...)
 	}
-	value, _ := commit.AppendValue(nil, data[offset:]) // bytes are a valid value
+	value, _ := commit.AppendValue(nil, data) // bytes are a valid value
 	return value
 }
 
-// decode reads a receipt whose header has some size, which is 0 for a numbered one.
-func decode(dot state.Dot, header int) (r Receipt, ok bool) {
+func bytesOf(dot state.Dot) []byte {
 	data, _ := commit.Value([]byte(dot.Value)).([]byte)
-	heads := header + sha256.Size + 8
+	return data
+}
+
+func decode(data []byte) (r Receipt, ok bool) {
+	var header []Key
+	for ; len(data) >= keySize; data = data[keySize:] {
+		if len(header) >= 2 && Key(data) == (Key{}) {
+			r, ok = decodeNumbered(data[keySize:])
+			r.Parent, r.Page, r.Omitted = header[0], header[1], header[2:]
+			return r, ok
+		}
+		header = append(header, Key(data))
+	}
+	return r, false
+}
+
+func decodeNumbered(data []byte) (r Receipt, ok bool) {
+	const heads = sha256.Size + 8
 	if len(data) <= heads || len(data[heads:])%idSize != 0 {
 		return r, false
 	}
-	r = Receipt{Commit: dot.Commit, Digest: commit.Digest(data[header:]), Gen: binary.BigEndian.Uint64(data[heads-8:])}
-	if header > 0 {
-		r.Parent, r.Page = Key(data), Key(data[keySize:])
-	}
+	r = Receipt{Digest: commit.Digest(data), Gen: binary.BigEndian.Uint64(data[heads-8:])}
 	for id := range slices.Chunk(data[heads:], idSize) {
 		r.Heads = append(r.Heads, commit.ID(id))
 	}
@@ -184,11 +202,11 @@ func receiptsIn(record *state.Object) (list []Receipt) {
 
 		// Several values are one receipt that was passed on twice, or forged. All replicas take the same.
 		dot := slices.MaxFunc(o.Content.(*state.Register).Dots, func(a, b state.Dot) int { return strings.Compare(a.Value, b.Value) })
-		r, ok := decode(dot, headerSize)
+		r, ok := decode(bytesOf(dot))
 		if !ok {
 			continue
 		}
-		r.Key = key
+		r.Key, r.Commit = key, dot.Commit
 		if mark := record.Child(state.Name{Key: o.Name.Key + withdrawnSuffix, Kind: commit.Register}); mark != nil && mark.Content.Live() {
 			r.Withdrawn, r.Withdrawer = true, mark.Content.(*state.Register).Dots[0].Commit
 		}
@@ -209,7 +227,7 @@ func lastNumbered(record *state.Object) (free int, list []Receipt) {
 		return 0, nil
 	}
 	for _, dot := range at(free - 1).Content.(*state.Register).Dots {
-		if r, ok := decode(dot, 0); ok {
+		if r, ok := decodeNumbered(bytesOf(dot)); ok {
 			list = append(list, r)
 		}
 	}
@@ -239,6 +257,14 @@ func All(root *state.Object, page commit.ID) (records []Record) {
 		records = append(records, Read(root, page, twin))
 	}
 	return records
+}
+
+// Latest returns the last receipt that stands, or the zero one.
+func (r Record) Latest() Receipt {
+	if len(r.Standing) == 0 {
+		return Receipt{}
+	}
+	return r.Standing[len(r.Standing)-1]
 }
 
 // Last returns the receipts whose versions together are what the page has of the twin.

@@ -130,13 +130,11 @@ func (w *Workspace) Merge(ctx context.Context, nameOrID string) (page Entry, con
 
 		id, twins := w.family(l, id)
 		page = entryOf(l, id)
-		for _, twin := range twins {
-			paths, err := w.absorb(ctx, page.ID, twin)
+		for i, twin := range twins {
+			found, err := w.absorbLast(ctx, page.ID, twins[:i+1])
+			conflicts = append(conflicts, found...)
 			if err != nil {
 				return err
-			}
-			for _, path := range paths {
-				conflicts = append(conflicts, Conflict{twin, path})
 			}
 
 			// The page is written first, so a crash leaves the twin in the list.
@@ -150,6 +148,25 @@ func (w *Workspace) Merge(ctx context.Context, nameOrID string) (page Entry, con
 		return nil
 	})
 	return page, conflicts, err
+}
+
+// absorbLast gives a page what it lacks of the last of some twins. Its receipts may make those of any of them lose, so it
+// then goes over them all.
+func (w *Workspace) absorbLast(ctx context.Context, page commit.ID, twins []commit.ID) (conflicts []Conflict, _ error) {
+	last := twins[len(twins)-1]
+	if w.hasAbsorbed(ctx, page, last) {
+		return nil, nil
+	}
+	for _, twin := range slices.Concat([]commit.ID{last}, twins) {
+		paths, err := w.absorb(ctx, page, twin)
+		if err != nil {
+			return conflicts, err
+		}
+		for _, path := range paths {
+			conflicts = append(conflicts, Conflict{twin, path})
+		}
+	}
+	return conflicts, nil
 }
 
 // absorb gives a page what it lacks of a twin.
