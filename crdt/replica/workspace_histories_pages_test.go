@@ -91,8 +91,8 @@ func (s *story) checkMerged(page commit.ID) {
 			continue
 		}
 		want++
-		if content[n.key] == nil || !strings.Contains(text, n.key+" ") {
-			s.t.Errorf("the merged page%d lacks %s: %q", slices.Index(s.pages, page), n.key, text)
+		if content[n.key] == nil || strings.Count(text, n.key+" ") != 1 {
+			s.t.Errorf("the merged page%d must have %s once: %q", slices.Index(s.pages, page), n.key, text)
 		}
 	}
 
