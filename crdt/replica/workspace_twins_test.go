@@ -102,6 +102,29 @@ func TestTwinsLeaveARepeatedMergeToItsCorrection(t *testing.T) {
 	})
 }
 
+func TestTwinsArePutRightWhileTheirMergersAreAway(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		offline(o.ann, o.bob, o.cem)
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+		edit(t, o.bob.open(ids[1]), jot("x"))
+		o.bob.merges("xb/a [x b a] 3, 0 conflicts")
+		o.ann.carry(ids[0], o.cem)
+		o.bob.carry(ids[0], o.cem)
+		moment() // the twin arrives only after Cem's first try
+		o.bob.carry(ids[1], o.cem)
+		moment()
+		v := view(t, o.cem.open(ids[0]))
+		if got := fmt.Sprintf("%q %v %v", v["text"], v["list"], v["count"]); got != `"xb\na" [x b a] 3` {
+			t.Errorf("the page has %s", got)
+		}
+
+		online(o.ann, o.bob, o.cem)
+		o.ann.hasTwins(0)
+		o.ann.merges("xb/a [x b a] 3, 0 conflicts")
+	})
+}
+
 func TestTwinsAreCorrectedAfterAHold(t *testing.T) {
 	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
 		page := o.twins(o.ann, o.bob)[0]
@@ -198,6 +221,36 @@ func TestATwinOfTwoPagesCountsOnce(t *testing.T) {
 
 		name(ids[1], "today")
 		o.bob.merges("c/b/a [c b a] 3, 0 conflicts")
+	})
+}
+
+func TestATwinOfTwoTwinsCountsOnce(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		var ids []string
+		for i := range 4 {
+			ids = append(ids, must.Get(o.bob.acme().Create(o.ctx, fmt.Sprint(i))).ID().String())
+		}
+		slices.SortFunc(ids, func(a, b string) int { return o.bob.open(a).ID().Compare(o.bob.open(b).ID()) })
+		for i, id := range ids {
+			edit(t, o.bob.open(id), jot(string(rune('a'+i))))
+		}
+		offline(o.bob)
+		mergeOnly := func(want string, docs ...int) {
+			o.bob.forge(func(tx *crdt.Tx) {
+				for i, id := range ids {
+					tx.Map("docs").Map(id).Remove("merged")
+					tx.Map("docs").Map(id).Set("name", fmt.Sprint(i))
+				}
+				for _, i := range docs {
+					tx.Map("docs").Map(ids[i]).Set("name", "today")
+				}
+			})
+			o.bob.merges(want)
+		}
+		mergeOnly("d/b [d b] 2, 0 conflicts", 1, 3)
+		edit(t, o.bob.open(ids[3]), jot("x"))
+		mergeOnly("xd/c [x d c] 3, 0 conflicts", 2, 3)
+		mergeOnly("xd/c/b/a [x d c b a] 5, 0 conflicts", 0, 1, 2, 3)
 	})
 }
 

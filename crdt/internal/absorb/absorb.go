@@ -1,8 +1,9 @@
 // Package absorb merges the content of one document, the twin, into another, the page. They share no commit, so it
 // compares contents and writes ordinary edits. docs/protocols/workspaces.md has the rules.
 //
-// Read absorb.go first. content.go reads the twin, base.go finds the part that the page has, template.go the part that
-// both began with, and tally.go does so for counters. sequence.go merges texts and lists, where passage.go finds them.
+// Read absorb.go first. content.go reads the twin, and omit.go leaves out what another twin has brought too. base.go finds
+// the part that the page has, template.go the part that both began with, and tally.go does so for counters, with grow.go
+// for grow-only ones. sequence.go merges texts and lists, where passage.go finds them.
 //
 // Invariant: a merge removes from the page only zero values, and content that the twin has had and removed.
 package absorb
@@ -38,23 +39,27 @@ type merging struct {
 // Into adds the edits that the document of tx lacks of a twin, and none if it lacks nothing. It returns the paths of the
 // values that both have changed.
 func Into(tx *edit.Tx, twin *core.Doc) (conflicts [][]string, _ error) {
-	now, err := contentOf(twin)
+	page := tx.Doc()
+	omitted := omissions(page, twin)
+	now, err := contentOf(twin, omitted)
 	if err != nil {
 		return nil, err
 	}
-	page := tx.Doc()
 	m := &merging{tx: tx, twin: twin, read: page.Reader(), record: receipt.Read(page.State.Root, page.ID, twin.ID.String())}
 	if err := m.findBase(now); err != nil {
 		return nil, err
 	}
 
-	r := m.receiptFor(now)
+	r := m.receiptFor(now, omitted)
 	tx.Marker = m.record.Marker(r.Key)
 	all := m.leftovers()
 	maps.Copy(all, m.base.values)
 	maps.Copy(all, now.values)
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		m.object(tx.PathOf(all[key].path), m.base.values[key], now.values[key])
+	}
+	for _, lost := range m.record.Pending(page.ID) { // a correction deletes its insertions
+		tx.Put(tx.PathOf(m.record.WithdrawalOf(lost.Key)), commit.OpSet, true)
 	}
 	if m.base.digest != now.digest || len(tx.Edits) > 0 {
 		m.write(r)
@@ -63,11 +68,15 @@ func Into(tx *edit.Tx, twin *core.Doc) (conflicts [][]string, _ error) {
 }
 
 // receiptFor returns the receipt of this merge. Its key differs from that of every other merge, also of an equal one.
-func (m *merging) receiptFor(now content) receipt.Receipt {
+func (m *merging) receiptFor(now content, omitted []receipt.Key) receipt.Receipt {
 	page, h := m.tx.Doc(), m.twin.History
-	r := receipt.Receipt{Page: receipt.Key(page.ID[:]), Digest: now.digest, Gen: uint64(slices.Max(h.Gens)), Heads: h.Named(m.twin.Rules.Tips())}
-	if n := len(m.record.Standing); n > 0 {
-		r.Parent = m.record.Standing[n-1].Key
+	r := receipt.Receipt{
+		Parent:  m.record.Latest().Key,
+		Page:    receipt.Key(page.ID[:]),
+		Omitted: omitted,
+		Digest:  now.digest,
+		Gen:     uint64(slices.Max(h.Gens)),
+		Heads:   h.Named(m.twin.Rules.Tips()),
 	}
 	sum := sha256.Sum256(fmt.Append(r.Encode(), page.Author, page.History.Named(page.Rules.Tips())))
 	r.Key = receipt.Key(sum[:])
@@ -83,13 +92,15 @@ func (m *merging) write(r receipt.Receipt) {
 	m.tx.Remove(record, strconv.Itoa(m.record.Free+1))
 }
 
-// markerOf returns the marker of a commit of the page, or "" if that is compacted or still open.
-func (m *merging) markerOf(n int) string {
-	if n <= 0 || n >= m.tx.Doc().History.Count() {
+// markerOf returns the marker of a commit, or "" if that is compacted or still open.
+func markerOf(d *core.Doc, read *core.Reader, n int) string {
+	if n <= 0 || n >= d.History.Count() {
 		return ""
 	}
-	return m.read.Marker(n)
+	return read.Marker(n)
 }
+
+func (m *merging) markerOf(n int) string { return markerOf(m.tx.Doc(), m.read, n) }
 
 func (m *merging) isMerge(n int) bool { return m.record.IsMerge(m.markerOf(n)) }
 
@@ -107,14 +118,15 @@ func isWrittenBy(o *state.Object, wanted func(n int) bool) bool {
 	return ok && r.Live() && !slices.ContainsFunc(r.Dots, func(d state.Dot) bool { return !wanted(d.Commit) })
 }
 
-// leftovers returns the registers that merges have written, if the base may not know all of them.
+// leftovers returns the registers and counters that merges have written, if the base may not know all of them.
 func (m *merging) leftovers() map[string]value {
 	found := make(map[string]value)
 	if !m.base.overwrites {
 		return found
 	}
 	m.tx.Doc().State.Root.Walk(func(o *state.Object) {
-		if !isWrittenBy(o, m.isMerge) || o.Parent.Name.HoldsMarks() {
+		isMerged := isWrittenBy(o, m.isMerge) || slices.ContainsFunc(addersOf(o), m.isMerge)
+		if !isMerged || o.Parent.Name.HoldsMarks() {
 			return
 		}
 		if path := o.Names(); path[0].Key != docitem.NamesKey {
@@ -136,7 +148,7 @@ func (m *merging) object(p *edit.Path, was, now value) {
 	case commit.List:
 		m.list(p, was.elements, now.elements)
 	case commit.Counter, commit.GrowCounter:
-		m.counter(p, now.total)
+		m.counter(p, was.total, now.total)
 	case commit.Register, commit.MultiRegister:
 		m.register(p, was.data, now.data)
 	case commit.Set:

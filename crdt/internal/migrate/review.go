@@ -131,7 +131,7 @@ func (v *Reviewer) toReview(read *core.Reader, late []int) (marked []int) {
 }
 
 // lostMerges returns the first commits of the merges of twins that this replica may have to withdraw. They need no
-// concurrent commit: a later merge can bring a receipt that beats theirs.
+// concurrent commit: a later merge can bring a receipt that beats theirs, or a line that users have deleted from them.
 func (v *Reviewer) lostMerges(read *core.Reader) (firsts []int) {
 	d := v.doc
 	h := d.History
@@ -144,7 +144,8 @@ func (v *Reviewer) lostMerges(read *core.Reader) (firsts []int) {
 			for read.Marker(h.Graph.Parents(nil, n)[0]) == m {
 				n = h.Graph.Parents(nil, n)[0]
 			}
-			if h.AuthorOf(n) == d.Author || !v.mayCorrect(h.AuthorOf(n)) || record.Repeats(r) {
+			hasMarked := r.Withdrawer > 0 && h.AuthorOf(r.Withdrawer) == d.Author
+			if h.AuthorOf(n) == d.Author || !v.mayCorrect(h.AuthorOf(n)) || hasMarked {
 				firsts = append(firsts, n)
 			}
 		}

@@ -3,9 +3,11 @@
 //
 // The record lies among the members' names, which every release hides from apps and exports:
 //
-//	$merged:TWIN/KEY      a receipt: see Receipt.Encode
-//	$merged:TWIN/NUMBER   the same from the digest on, numbered from 0: all that release 0.6.0 reads and writes
-//	$merged:TWIN/HASH     a tally: the sum that merges have added to the counter whose path has this hash
+//	$merged:TWIN/KEY            a receipt: see Receipt.Encode
+//	$merged:TWIN/KEY.withdrawn  true, once that merge is withdrawn
+//	$merged:TWIN/NUMBER         the receipt from the digest on, numbered from 0: all that release 0.6.0 reads and writes
+//	$merged:TWIN/HASH           a tally: the sum that merges have added to the counter whose path has this hash
+//	$merged:TWIN/HASH.given     the amount of that counter which the page has from their template
 //
 // Invariant: the merges that stand form a chain, and follow from the page's state alone.
 package receipt
@@ -30,9 +32,10 @@ const (
 	recordPrefix = "$merged:"
 	markerPrefix = marker.Migration + recordPrefix
 
-	keySize    = 8
-	headerSize = 1 + 2*keySize
-	idSize     = len(commit.ID{})
+	withdrawnSuffix = ".withdrawn"
+
+	keySize = 8
+	idSize  = len(commit.ID{})
 )
 
 // Key names a receipt, or is the beginning of a page's ID. The zero Key stands for none.
@@ -50,48 +53,65 @@ func parseKey(text string) (Key, bool) {
 
 // A Receipt names a version of the twin that a merge has read.
 type Receipt struct {
-	Key       Key
-	Commit    int // that has written it
-	Withdrawn bool
-	Parent    Key // the last receipt that stood for its author
-	Page      Key // into which the twin was merged
-	Digest    commit.Digest
-	Gen       uint64 // the twin's greatest; it tells heads that are compacted from those that have yet to arrive
-	Heads     []commit.ID
+	Key        Key
+	Commit     int // that has written it
+	Withdrawn  bool
+	Withdrawer int   // the commit that has marked it so
+	Parent     Key   // the last receipt that stood for its author
+	Page       Key   // into which the twin was merged
+	Omitted    []Key // the twin's own merges, whose insertions were not read
+	Digest     commit.Digest
+	Gen        uint64 // the twin's greatest; it tells heads that are compacted from those that have yet to arrive
+	Heads      []commit.ID
 }
 
 // Encode returns the value of a receipt's register:
 //
-//	1 if it is withdrawn, else 0; parent (8 bytes); page (8); digest (32); generation (8, big-endian); heads (32 each)
-func (r Receipt) Encode() []byte { return r.encodeFrom(0) }
+//	parent (8 bytes); page (8); the omitted (8 each); 8 zeros; digest (32); generation (8, big-endian); heads (32 each)
+func (r Receipt) Encode() []byte {
+	var header []byte
+	for _, key := range slices.Concat([]Key{r.Parent, r.Page}, r.Omitted, []Key{{}}) {
+		header = append(header, key[:]...)
+	}
+	return r.encodeAfter(header)
+}
 
 // EncodeNumbered returns that of its numbered register.
-func (r Receipt) EncodeNumbered() []byte { return r.encodeFrom(headerSize) }
+func (r Receipt) EncodeNumbered() []byte { return r.encodeAfter(nil) }
 
-func (r Receipt) encodeFrom(offset int) []byte {
-	data := slices.Concat([]byte{0}, r.Parent[:], r.Page[:], r.Digest[:])
-	if r.Withdrawn {
-		data[0] = 1
-	}
-	data = binary.BigEndian.AppendUint64(data, r.Gen)
+func (r Receipt) encodeAfter(header []byte) []byte {
+	data := binary.BigEndian.AppendUint64(append(header, r.Digest[:]...), r.Gen)
 	for _, id := range r.Heads {
 		data = append(data, id[:]...)
 	}
-	value, _ := commit.AppendValue(nil, data[offset:]) // bytes are a valid value
+	value, _ := commit.AppendValue(nil, data) // bytes are a valid value
 	return value
 }
 
-// decode reads a receipt whose header has some size, which is 0 for a numbered one.
-func decode(dot state.Dot, header int) (r Receipt, ok bool) {
+func bytesOf(dot state.Dot) []byte {
 	data, _ := commit.Value([]byte(dot.Value)).([]byte)
-	heads := header + sha256.Size + 8
+	return data
+}
+
+func decode(data []byte) (r Receipt, ok bool) {
+	var header []Key
+	for ; len(data) >= keySize; data = data[keySize:] {
+		if len(header) >= 2 && Key(data) == (Key{}) {
+			r, ok = decodeNumbered(data[keySize:])
+			r.Parent, r.Page, r.Omitted = header[0], header[1], header[2:]
+			return r, ok
+		}
+		header = append(header, Key(data))
+	}
+	return r, false
+}
+
+func decodeNumbered(data []byte) (r Receipt, ok bool) {
+	const heads = sha256.Size + 8
 	if len(data) <= heads || len(data[heads:])%idSize != 0 {
 		return r, false
 	}
-	r = Receipt{Commit: dot.Commit, Digest: commit.Digest(data[header:]), Gen: binary.BigEndian.Uint64(data[heads-8:])}
-	if header > 0 {
-		r.Withdrawn, r.Parent, r.Page = data[0] != 0, Key(data[1:]), Key(data[1+keySize:])
-	}
+	r = Receipt{Digest: commit.Digest(data), Gen: binary.BigEndian.Uint64(data[heads-8:])}
 	for id := range slices.Chunk(data[heads:], idSize) {
 		r.Heads = append(r.Heads, commit.ID(id))
 	}
@@ -115,6 +135,26 @@ func (r Record) Path() []state.Name {
 // PathOf returns those that lead to a receipt.
 func (r Record) PathOf(key Key) []state.Name {
 	return append(r.Path(), state.Name{Key: key.String(), Kind: commit.Register})
+}
+
+// WithdrawalOf returns those that lead to the mark of a withdrawn receipt.
+func (r Record) WithdrawalOf(key Key) []state.Name {
+	return append(r.Path(), state.Name{Key: key.String() + withdrawnSuffix, Kind: commit.Register})
+}
+
+// TallyOf returns those that lead to the tally of a counter.
+func (r Record) TallyOf(counter []state.Name) []state.Name {
+	return append(r.Path(), state.Name{Key: hashOf(counter), Kind: commit.Counter})
+}
+
+// GivenOf returns those that lead to the amount that a counter has from the template.
+func (r Record) GivenOf(counter []state.Name) []state.Name {
+	return append(r.Path(), state.Name{Key: hashOf(counter) + ".given", Kind: commit.Register})
+}
+
+func hashOf(path []state.Name) string {
+	hash := sha256.Sum256([]byte(state.PathKey(path)))
+	return hex.EncodeToString(hash[:16])
 }
 
 // Read returns a page's record of a twin. It skips malformed receipts.
@@ -160,12 +200,17 @@ func receiptsIn(record *state.Object) (list []Receipt) {
 			continue
 		}
 
-		// Several values are one receipt that was withdrawn or passed on twice. The greatest is the withdrawn one.
+		// Several values are one receipt that was passed on twice, or forged. All replicas take the same.
 		dot := slices.MaxFunc(o.Content.(*state.Register).Dots, func(a, b state.Dot) int { return strings.Compare(a.Value, b.Value) })
-		if r, ok := decode(dot, headerSize); ok {
-			r.Key = key
-			list = append(list, r)
+		r, ok := decode(bytesOf(dot))
+		if !ok {
+			continue
 		}
+		r.Key, r.Commit = key, dot.Commit
+		if mark := record.Child(state.Name{Key: o.Name.Key + withdrawnSuffix, Kind: commit.Register}); mark != nil && mark.Content.Live() {
+			r.Withdrawn, r.Withdrawer = true, mark.Content.(*state.Register).Dots[0].Commit
+		}
+		list = append(list, r)
 	}
 	return list
 }
@@ -182,7 +227,7 @@ func lastNumbered(record *state.Object) (free int, list []Receipt) {
 		return 0, nil
 	}
 	for _, dot := range at(free - 1).Content.(*state.Register).Dots {
-		if r, ok := decode(dot, 0); ok {
+		if r, ok := decodeNumbered(bytesOf(dot)); ok {
 			list = append(list, r)
 		}
 	}
@@ -214,6 +259,14 @@ func All(root *state.Object, page commit.ID) (records []Record) {
 	return records
 }
 
+// Latest returns the last receipt that stands, or the zero one.
+func (r Record) Latest() Receipt {
+	if len(r.Standing) == 0 {
+		return Receipt{}
+	}
+	return r.Standing[len(r.Standing)-1]
+}
+
 // Last returns the receipts whose versions together are what the page has of the twin.
 func (r Record) Last() []Receipt {
 	return slices.Concat(r.Standing[max(len(r.Standing)-1, 0):], r.numbered)
@@ -235,9 +288,9 @@ func (r Record) Loser(m string) (Receipt, bool) {
 	return r.Lost[i], true
 }
 
-// Repeats reports whether a lost merge has yet to be withdrawn, and has read the same content as one that stands.
-func (r Record) Repeats(lost Receipt) bool {
-	return !lost.Withdrawn && slices.ContainsFunc(r.Standing, func(x Receipt) bool { return x.Digest == lost.Digest })
+// Pending returns the merges into a page that have lost, and have yet to be withdrawn.
+func (r Record) Pending(page commit.ID) []Receipt {
+	return slices.DeleteFunc(slices.Clone(r.Lost), func(x Receipt) bool { return x.Withdrawn || x.Page != Key(page[:]) })
 }
 
 // IsAnyMerge reports whether a marker is that of a merge of any twin, by any release.
