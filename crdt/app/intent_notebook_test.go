@@ -8,9 +8,6 @@ import (
 	"strings"
 )
 
-// sharedLineEnd concerns only the "\n" that a heading adds, which is a migration. No letter or picture has a waiver.
-const sharedLineEnd waiver = "two members make the last line a heading, and one undoes that meanwhile"
-
 // A notebookPlot types, formats and undoes in a note with pictures. No letter or picture comes twice.
 type notebookPlot struct {
 	*story
@@ -241,12 +238,19 @@ func (p *notebookPlot) checkFormats(v *verdict, g glyph, insertion *deed, standi
 	deletions := deeds(p.deeds).on(g.name).of("deletes")
 	reinsertions := standing.of("redoes").where(func(r *deed) bool { return r.value == insertion.number })
 	reaching := standing.of("bold", "inserts").where(func(d *deed) bool {
-		return definite.any(d.crosses) || deletions.any(d.saw) || reinsertions.any(d.crosses)
+		sawItUndone := p.sawUndone(d, insertion) || p.sawUndone(insertion, d)
+		return definite.any(d.crosses) || sawItUndone || deletions.any(d.saw) || reinsertions.any(d.crosses)
 	})
 	redone := redoneAcross(standing.of("bold", "inserts"), definite, standing)
 	possible := slices.Concat(definite, standing.on(g.name).of("leaves bold"), reaching, redone)
 	mayBePlain := len(reaching) > 0 && g.attributes["bold"] == nil
 	v.expect(possible.any(has("bold")) || mayBePlain, "", "%s has bold=%v", g.name, g.attributes["bold"])
+}
+
+// sawUndone reports whether the author of one deed knew another only as undone. Once that is redone, they are concurrent.
+func (p *notebookPlot) sawUndone(d, other *deed) bool {
+	reverts := deeds(p.deeds).of("undoes", "redoes").where(func(r *deed) bool { return r.value == other.number && d.saw(r) })
+	return len(reverts)%2 == 1
 }
 
 // redoneAcross returns the formats that a member has redone without knowing of a later one. That is a concurrent edit.
@@ -264,8 +268,5 @@ func (p *notebookPlot) checkHeading(v *verdict, ends []glyph, standing deeds) {
 		}
 	}
 	want := min(1, len(standing.of("head")))
-	all := deeds(p.deeds)
-	revertsHeading := func(r *deed) bool { return all.of("head").any(func(d *deed) bool { return d.number == r.value }) }
-	limit := when(len(all.of("head")) > 1 && all.of("undoes").any(revertsHeading), sharedLineEnd)
-	v.expect(headings == want && len(ends) <= 1, limit, "%d headings on %d ends of lines", headings, len(ends))
+	v.expect(headings == want && len(ends) <= 1, "", "%d headings on %d ends of lines", headings, len(ends))
 }

@@ -95,6 +95,27 @@ func TestRichTextUndoOfAHeadingIgnoresOtherTexts(t *testing.T) {
 	ann.showsMarkup("Picnic")
 }
 
+func TestRichTextLineEndsOnceWhereAHeadingIsUndone(t *testing.T) {
+	for first := range 2 {
+		team := newBareTeam(t, 2)
+		ann, bob := team[first], team[1-first]
+		ann.write(typing("Picnic", ""))
+		bob.pull(ann)
+
+		// Bob may withdraw his line end in favour of the one that Ann is about to undo.
+		heading := ann.write(formatting("P", "header", 1))
+		bob.write(formatting("P", "header", 1))
+		bob.pull(ann)
+		undo := ann.revertRich(heading)
+		ann.meet(bob)
+		ann.showsMarkup("Picnic[header=1|\n]")
+
+		ann.revertRich(undo)
+		ann.meet(bob)
+		ann.showsMarkup("Picnic[header=1|\n]")
+	}
+}
+
 func TestRichTextTypedBehindARestoredPassageKeepsItsFormat(t *testing.T) {
 	for _, typed := range []string{`[{"retain":3},{"insert":"x"}]`, `[{"retain":2},{"insert":"x","attributes":{"bold":true}}]`} {
 		for first := range 2 {

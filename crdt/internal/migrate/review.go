@@ -60,28 +60,34 @@ func (v *Reviewer) mayCorrect(a commit.Author) bool {
 // count as reviewed.
 func (v *Reviewer) IsDue(late []int) bool {
 	read := v.doc.Reader()
-	if len(v.toReview(read, late)) > 0 || read.Err != nil {
+	if !v.agendaFor(read, late).isEmpty() || read.Err != nil {
 		return true
 	}
 	v.reviewed = v.membershipVersion()
 	return false
 }
 
-// toReview returns the marked commits that this replica may have to correct, ascending. After a change of the
-// membership, a replay as when keys arrive, or a rival's carry, it considers all. Otherwise it considers those that the
-// late commits hold, cross or build on.
-func (v *Reviewer) toReview(read *core.Reader, late []int) (marked []int) {
+// An agenda holds the commits that this replica may have to repair, ascending.
+type agenda struct{ marked, lineEnds []int }
+
+func (a agenda) isEmpty() bool { return len(a.marked)+len(a.lineEnds) == 0 }
+
+func (v *Reviewer) agendaFor(read *core.Reader, late []int) agenda {
+	if !v.mayCorrect(v.doc.Author) {
+		return agenda{}
+	}
+	suspects := v.suspects(read, late)
+	return agenda{v.markedAmong(read, suspects, late), v.lineEndsBehind(read, suspects)}
+}
+
+// suspects returns all commits after a change of the membership, a replay as when keys arrive, or a rival's carry.
+// Otherwise it returns the late commits and those that they had not seen. A change of the membership or a migration
+// among them adds the void commits.
+func (v *Reviewer) suspects(read *core.Reader, late []int) []int {
 	d := v.doc
 	h := d.History
-	known := d.Markers()
-	if !v.mayCorrect(d.Author) {
-		return nil
-	}
-
-	// The suspects are the late commits and those that they had not seen. A change of the membership or a migration
-	// among them adds the void commits.
 	suspects := slices.Concat(late, h.MissedBy(late, func(int) bool { return true }))
-	isCarry := func(n int) bool { return strings.HasPrefix(known.Of(n), marker.Carry) }
+	isCarry := func(n int) bool { return strings.HasPrefix(d.Markers().Of(n), marker.Carry) }
 	switch {
 	case v.reviewed != v.membershipVersion(), slices.ContainsFunc(late, isCarry):
 		suspects = h.UnseenCommits(d.Rules.Tips(), nil)
@@ -91,6 +97,14 @@ func (v *Reviewer) toReview(read *core.Reader, late []int) (marked []int) {
 			suspects = append(suspects, d.Rules.Void(h.Graph.Heads())...)
 		}
 	}
+	return suspects
+}
+
+// markedAmong returns the marked commits that the suspects hold or repair, and that concern this replica.
+func (v *Reviewer) markedAmong(read *core.Reader, suspects, late []int) (marked []int) {
+	d := v.doc
+	h := d.History
+	known := d.Markers()
 
 	// A critical commit has no concurrent one, and needs no correction. Any other is corrected by its author, and by
 	// other members only if the author cannot.
@@ -157,14 +171,14 @@ func (v *Reviewer) lostMerges(read *core.Reader) (firsts []int) {
 func (v *Reviewer) Correct(late []int) ([]edit.Edit, error) {
 	d := v.doc
 	read := d.Reader()
-	marked := v.toReview(read, late)
+	due := v.agendaFor(read, late)
 	v.reviewed = v.membershipVersion()
-	if len(marked) == 0 && read.Err == nil {
+	if due.isEmpty() && read.Err == nil {
 		return nil, nil
 	}
 
 	r := repairing{Reader: read, doc: d, texts: v.texts, tx: edit.NewTx(d)}
-	complete := repair.Run(&repair.Doc{
+	doc := &repair.Doc{
 		History: r,
 		State:   r,
 		Editor:  r,
@@ -173,7 +187,9 @@ func (v *Reviewer) Correct(late []int) ([]edit.Edit, error) {
 		Tips:    d.Rules.Tips(),
 		Author:  d.Author,
 		Writers: slices.DeleteFunc(slices.Clone(d.History.Authors()), func(a commit.Author) bool { return !v.mayCorrect(a) }),
-	}, marked)
+	}
+	complete := repair.Run(doc, due.marked)
+	complete = repair.UndoneLineEnds(doc, due.lineEnds) && complete
 
 	// An unfinished or failed review makes a full one due.
 	if !complete || read.Err != nil {

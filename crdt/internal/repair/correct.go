@@ -51,6 +51,7 @@ func (c *correction) correct() {
 		c.repairAs(marker.Carry, c.carry)
 	case kind == commit.Counter:
 		c.repairAs(marker.Correction, c.counter)
+	case c.own.endsLine() && c.hasUndoneEnd(): // see UndoneLineEnds
 	default:
 		c.repairAs(marker.Correction, c.sequence)
 	}
@@ -227,10 +228,11 @@ func (c *correction) register() {
 	}
 }
 
-// isUnanswered reports whether a removal crosses the migration, and no other run has set the register after it.
+// isUnanswered reports whether a removal crosses the migration, and no other run or repair has set the register after it.
 func (c *correction) isUnanswered(removal *changeset) bool {
 	answers := func(run *changeset) bool { return !run.void && run.on(c.path).set && c.saw(run.first(), removal) }
-	return c.crosses(removal) && !slices.ContainsFunc(c.all.runs[c.own.marker], answers)
+	isLater := func(d Dot) bool { return c.saw(d.Commit, removal) }
+	return c.crosses(removal) && !slices.ContainsFunc(c.all.runs[c.own.marker], answers) && !slices.ContainsFunc(c.target.Dots, isLater)
 }
 
 // moveOrigin handles a register that a conversion has moved into a map. If its old place has a value, it moves that

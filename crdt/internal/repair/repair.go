@@ -23,7 +23,7 @@
 // Read repair.go first, then changeset.go and correct.go. sequence.go and merge.go correct texts and lists, carry.go
 // handles the edits of a converted register, and revive.go void migrations. reading.go finds the run that has read the
 // newer content; update.go, items.go and restore.go give the document its result. twins.go withdraws the merges of
-// a twin that have lost.
+// a twin that have lost, and lineend.go repairs the ends of lines after an undo.
 //
 // Invariant: among replicas with the same commits only one adds to an object for a migration, and it does so once.
 package repair
