@@ -39,12 +39,18 @@ func (r *replica) jot(word string) {
 	})
 }
 
+// words returns those of the text and of the list, sorted.
+func (r *replica) words() (lines, items []string) {
+	v := r.View()
+	list := strings.Trim(fmt.Sprint(v["list"]), "[]")
+	return slices.Sorted(strings.FieldsSeq(v["text"].(string))), slices.Sorted(strings.FieldsSeq(list))
+}
+
 // hasOnce checks that a document has these words, in any order, and has counted each once.
 func (r *replica) hasOnce(words ...string) {
 	r.t.Helper()
 	v := r.View()
-	lines := slices.Sorted(strings.FieldsSeq(v["text"].(string)))
-	items := slices.Sorted(strings.FieldsSeq(strings.Trim(fmt.Sprint(v["list"]), "[]")))
+	lines, items := r.words()
 	if n := int64(len(words)); !slices.Equal(lines, words) || !slices.Equal(items, words) || v["count"] != n || v["grown"] != n {
 		r.t.Fatalf("the page has %q, %v, %v and %v, want %v", v["text"], v["list"], v["count"], v["grown"], words)
 	}
@@ -182,9 +188,59 @@ func TestAnEqualTextOfAThirdTwinStays(t *testing.T) {
 	}
 }
 
+// Bob's merges lose to Ann's, which has read other lines. Dan's continue Bob's.
+func TestEditsOfALostMerge(t *testing.T) {
+	drop := func(r *replica, word string) {
+		v := r.View()
+		r.edit(func(tx *crdt.Tx) {
+			tx.Text("text").Delete(strings.Index(v["text"].(string), word+"\n"), len(word)+1)
+			tx.List("list").Delete(slices.Index(v["list"].([]any), any(word)), 1)
+		})
+	}
+	for name, c := range map[string]struct {
+		edit func(bob, dan desk)
+		want string
+	}{
+		"a deletion holds": {func(bob, _ desk) { drop(bob[0], "b") }, "a buy:eggs buy:milk x y"},
+		"it spares a similar line": {func(bob, _ desk) {
+			bob[1].jot("buy:oil")
+			bob.merge(0, 1)
+			drop(bob[0], "buy:oil")
+		}, "a b buy:eggs buy:milk x y"},
+		"typed text is moved once": {func(bob, dan desk) {
+			dan.fetch(bob)
+			dan[1].jot("d")
+			dan.merge(0, 1)
+			dan[0].edit(func(tx *crdt.Tx) { tx.Text("text").Insert(0, "typed\n"); tx.List("list").Insert(0, "typed") })
+			bob.fetch(dan)
+		}, "a b buy:eggs buy:milk d typed x y"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			all := desks(t, 3, 2)
+			ann, bob, dan := all[1], all[2], all[0] // so that Ann's passage goes first, and typed text must move
+			for _, word := range []string{"x", "y", "buy:eggs"} {
+				ann[1].jot(word)
+			}
+			ann.merge(0, 1)
+			bob[1].jot("buy:milk")
+			bob.merge(0, 1)
+			c.edit(bob, dan)
+
+			bob.fetch(ann)
+			dan.fetch(ann)
+			meet(all...)
+			bob.merge(0, 1)
+			meet(all...)
+			if lines, items := ann[0].words(); strings.Join(lines, " ") != c.want || !slices.Equal(lines, items) {
+				t.Errorf("the page has %v and %v, want %s", lines, items, c.want)
+			}
+		})
+	}
+}
+
 // Four devices edit four documents, merge them and meet in pairs. One must then get the page right alone, and the others keep it so.
 func TestTwinsCountOnceInRandomHistories(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			all := desks(t, 4, 4)

@@ -111,6 +111,24 @@ func dayTemplate(d *day) error {
 	return d.Body.Apply(app.Delta{{Insert: "Agenda", Attributes: app.Attributes{"bold": true}}, {Insert: "\nNotes\n"}})
 }
 
+func TestConcurrentMergesKeepATemplatesAmount(t *testing.T) {
+	ctx, x := patient(t), newWiki(t)
+	page, twin := twinsOf[day](t, x)
+	for _, doc := range []*app.Doc[day]{page, twin} {
+		must(doc.Migrate(ctx, "template", dayTemplate))
+		update(ctx, doc, func(d *day) { d.Goal++ })
+	}
+	x.deliver(t)
+	x.bob.SetOnline(false)
+	must(x.hers.Merge(ctx, "today"))
+	must(x.his.Merge(ctx, "today"))
+	x.bob.SetOnline(true)
+	x.deliver(t)
+	testbed.Await(t, time.Minute, "the correction", func() bool {
+		return len(must(x.hers.Twins(ctx))) == 0 && must(page.Read(ctx)).Value.Goal == 7
+	})
+}
+
 func TestATemplateCountsOnce(t *testing.T) {
 	ctx, x := patient(t), newWiki(t)
 	page, twin := twinsOf[day](t, x)

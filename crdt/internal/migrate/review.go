@@ -131,21 +131,21 @@ func (v *Reviewer) toReview(read *core.Reader, late []int) (marked []int) {
 }
 
 // lostMerges returns the first commits of the merges of twins that this replica may have to withdraw. They need no
-// concurrent commit: a later merge can bring a receipt that beats theirs.
+// concurrent commit: a later merge can bring a receipt that beats theirs, or a line that users have deleted from them.
 func (v *Reviewer) lostMerges(read *core.Reader) (firsts []int) {
 	d := v.doc
 	h := d.History
 	for _, record := range receipt.All(d.State.Root, d.ID) {
 		for _, r := range record.Lost {
 			n, m := r.Commit, record.Marker(r.Key)
-			isReplaced := r.Withdrawer > 0 && receipt.IsAnyMerge(read.Marker(r.Withdrawer))
-			if n <= 0 || read.Marker(n) != m || (r.Withdrawn && !isReplaced) {
+			if n <= 0 || read.Marker(n) != m {
 				continue
 			}
 			for read.Marker(h.Graph.Parents(nil, n)[0]) == m {
 				n = h.Graph.Parents(nil, n)[0]
 			}
-			if h.AuthorOf(n) == d.Author || !v.mayCorrect(h.AuthorOf(n)) || (isReplaced && h.AuthorOf(r.Withdrawer) == d.Author) {
+			hasMarked := r.Withdrawer > 0 && h.AuthorOf(r.Withdrawer) == d.Author
+			if h.AuthorOf(n) == d.Author || !v.mayCorrect(h.AuthorOf(n)) || hasMarked {
 				firsts = append(firsts, n)
 			}
 		}

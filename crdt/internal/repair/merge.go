@@ -50,6 +50,7 @@ func (c *correction) withdraw(merges []merge) {
 		// Edits move only between two copies in a text. Any other insertion is just deleted.
 		if c.target.Kind != commit.Text || m.theirs == nil || len(m.theirs.elements) == 0 || len(m.mine.elements) == 0 {
 			p.delete(m.mine.elements...)
+			p.delete(c.deletedFromList(m)...)
 			continue
 		}
 		if twins := m.twins(); !c.isRepairedByHand(twins) {
@@ -82,6 +83,7 @@ func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]ele
 	for _, t := range twins {
 		counterparts[t.mine.number()] = t.theirs
 	}
+	unsure := c.unsureOf(m.mine, counterparts)
 	first, last := m.mine.edges()
 	theirs := m.theirs.elements
 
@@ -103,7 +105,7 @@ func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]ele
 			to = counterpart.end()
 			p.delete(e)
 			p.link(e, counterpart)
-			if c.wasDeleted(e, counterpart) {
+			if c.wasDeleted(e, counterpart) && !unsure[e.number()] {
 				p.delete(counterpart)
 			}
 		case !c.isTyped(e.stretch):
@@ -112,7 +114,7 @@ func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]ele
 				p.delete(e)
 			}
 			p.linkToGap(e, to)
-		case isInPlace, c.isHelping: // the steward alone moves text, which would otherwise appear twice
+		case isInPlace, c.isHelping, c.leavesToOther(e.stretch): // one steward alone moves text, which would otherwise appear twice
 		case e.shown():
 			p.move(e, to, c.target.Part(e.start(), 1))
 		default:

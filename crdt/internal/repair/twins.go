@@ -3,11 +3,13 @@ package repair
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
 	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
+	"github.com/p2pnode/p2pnode/internal/base/diff"
 )
 
 // A merge of a twin is a migration without rivals by name, since its result depends on another document. The receipts
@@ -84,7 +86,7 @@ func (c *correction) mergesInto(successors []*changeset) (merges []merge) {
 	for _, mine := range k.insertions[c.own] {
 		var theirs *insertion
 		for _, run := range successors {
-			if partner := k.partnerOf(mine, run); partner != nil {
+			if partner := cmp.Or(k.partnerOf(mine, run), k.sharingLine(mine, run)); partner != nil {
 				theirs = cmp.Or(theirs, &insertion{run: run})
 				theirs.elements = append(theirs.elements, partner.elements...)
 			}
@@ -96,4 +98,89 @@ func (c *correction) mergesInto(successors []*changeset) (merges []merge) {
 		merges = append(merges, merge{mine, theirs})
 	}
 	return merges
+}
+
+// sharingLine returns an insertion of a run that has a whole line or list element of another, or nil. First merges have no
+// common place if users have meanwhile typed at the start of the page.
+func (k *contest) sharingLine(mine *insertion, run *changeset) *insertion {
+	own := make(map[string]bool)
+	for _, line := range k.linesOf(mine) {
+		data := dataOf(line)
+		own[data] = k.target.Kind == commit.List || (len(line) > 1 && strings.HasSuffix(data, "\n"))
+	}
+	for _, theirs := range k.insertions[run] {
+		if slices.ContainsFunc(k.linesOf(theirs), func(line []element) bool { return own[dataOf(line)] }) {
+			return theirs
+		}
+	}
+	return nil
+}
+
+// linesOf splits an insertion into lines, or into single elements of a list.
+func (c *correction) linesOf(in *insertion) (lines [][]element) {
+	start := 0
+	for i, e := range in.elements {
+		if c.target.Kind == commit.List || e.data == "\n" || i+1 == len(in.elements) {
+			lines, start = append(lines, in.elements[start:i+1]), i+1
+		}
+	}
+	return lines
+}
+
+// unsureOf returns the elements, by number, of a lost merge's lines that are paired only in part. Such a line may be
+// one that the standing merges have not read, and its deletion would then damage another.
+func (c *correction) unsureOf(mine *insertion, counterparts map[int]element) map[int]bool {
+	if !c.own.mergesTwin() {
+		return nil
+	}
+	isUnpaired := func(e element) bool {
+		_, ok := counterparts[e.number()]
+		return !ok && e.data != "\n"
+	}
+	unsure := make(map[int]bool)
+	for _, line := range c.linesOf(mine) {
+		isPartial := slices.ContainsFunc(line, isUnpaired)
+		for _, e := range line {
+			unsure[e.number()] = isPartial
+		}
+	}
+	return unsure
+}
+
+// deletedFromList returns the standing elements of a list whose copies in a lost merge users have deleted.
+func (c *correction) deletedFromList(m merge) (list []element) {
+	if !c.own.mergesTwin() || c.target.Kind != commit.List || m.theirs == nil {
+		return nil
+	}
+	mine, theirs := m.mine.elements, m.theirs.elements
+	hunks := diff.List(splitElements(commit.List, m.mine.data), splitElements(commit.List, m.theirs.data))
+	i, k := 0, 0
+	for _, h := range append(hunks, diff.Hunk{Start: len(mine)}) {
+		for ; i < h.Start; i, k = i+1, k+1 {
+			if c.wasDeleted(mine[i], theirs[k]) {
+				list = append(list, theirs[k])
+			}
+		}
+		i, k = h.End, h.ReplEnd
+	}
+	return list
+}
+
+// leavesToOther reports whether typed text is not this merge's to move. It may lie in several lost merges of a twin, and
+// belongs to the better of the nearest two that its author had seen.
+func (c *correction) leavesToOther(typed *stretch) bool {
+	if !c.own.mergesTwin() {
+		return false
+	}
+	record := c.record(c.own)
+	var nearest []*changeset
+	for _, direction := range []int{-1, 1} {
+		for i := typed.index; i >= 0 && i < len(c.stretches); i += direction {
+			if s := c.all.byCommit[c.stretches[i].Inserted]; s != nil && record.IsMerge(s.marker) && c.saw(typed.Inserted, s) {
+				nearest = append(nearest, s)
+				break
+			}
+		}
+	}
+	return c.best(nearest) != c.own
 }
