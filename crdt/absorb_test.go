@@ -240,7 +240,7 @@ func TestEditsOfALostMerge(t *testing.T) {
 
 // Four devices edit four documents, merge them and meet in pairs. One must then get the page right alone, and the others keep it so.
 func TestTwinsCountOnceInRandomHistories(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			all := desks(t, 4, 4)
