@@ -319,7 +319,7 @@ func (x *Index) Carry(registers []Register, ops []commit.Op, to map[int]Place) (
 	for _, p := range list {
 		have := unmoved[p.ID]
 		want := marks.Mark{Style: have.Style, Start: carry(p.start, have.Start), End: carry(p.end, have.End)}
-		if want != have && want.Start == have.Start && p.end.side == marks.Before && keepsLastCharacter(x.presentMark(p), splices) {
+		if want != have && want.Start == have.Start && p.end.side == marks.Before && !losesLastCharacter(x.presentMark(p), splices) {
 			continue // it only borders on the moved characters
 		}
 		switch {
@@ -334,11 +334,11 @@ func (x *Index) Carry(registers []Register, ops []commit.Op, to map[int]Place) (
 	return writes
 }
 
-// keepsLastCharacter reports whether a mark has a last character, which the splices do not delete.
-func keepsLastCharacter(m marks.Mark, splices []marks.Splice) bool {
+// losesLastCharacter reports whether a mark has a last character, which the splices delete.
+func losesLastCharacter(m marks.Mark, splices []marks.Splice) bool {
 	if m.IsEmpty() {
 		return false
 	}
 	last := marks.New(new(marks.Style), m.End.Pos-1, m.End.Pos)
-	return marks.Of([]marks.Mark{last}).Moved(splices...).All()[0].End.Side != marks.Gone
+	return marks.Of([]marks.Mark{last}).Moved(splices...).All()[0].End.Side == marks.Gone
 }
