@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/doc/doccache"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
@@ -43,6 +44,13 @@ type Attachments struct {
 	Attachments []Attachment `json:"attachments"`
 	// Keeper means that the node only keeps the document for others. It knows no paths, and fetches within its quota.
 	Keeper bool `json:"keeper,omitempty"`
+}
+
+// MissingAttachment is an attachment that a backup or an export would lack.
+type MissingAttachment struct {
+	Doc string `json:"doc"` // NAME, WORKSPACE/NAME or the ID
+	Attachment
+	Earlier bool `json:"earlier,omitempty"` // the document no longer shows it, so it fails no copy
 }
 
 // The policies by which a node fetches a document's attachments.
@@ -83,6 +91,11 @@ func (c *Client) CatAttachment(ctx context.Context, at DocPath, o CatOptions) (*
 // Attachments lists a document's attachments.
 func (c *Client) Attachments(ctx context.Context, doc string) (Attachments, error) {
 	return get[Attachments](ctx, c, "doc/attachments", url.Values{"doc": {doc}})
+}
+
+// MissingAttachments yields the attachments that the node lacks of a document, or with doc "" of all.
+func (c *Client) MissingAttachments(ctx context.Context, doc string) iter.Seq2[MissingAttachment, error] {
+	return items[MissingAttachment](ctx, c, "doc/attachments/missing", url.Values{"doc": {doc}})
 }
 
 // FetchAttachments returns when all attachments of a document are on the node. A timeout of 0 means no limit.
@@ -206,7 +219,7 @@ func (s *server) docAttachments(ctx context.Context, _ *request, d *replica.Doc)
 
 	// Complete has a key for every root in the history. Those that the view does not show remain in hidden.
 	hidden := maps.Clone(status.Complete)
-	eachBlob(nil, docvalue.PlainView(view), func(path []string, blob commit.Blob) {
+	adapter.Of(s.node).EachAttachment(view, func(path []string, blob commit.Blob) {
 		list.Attachments = append(list.Attachments, attachmentOf(path, blob, status.Complete[blob.Root]))
 		delete(hidden, blob.Root)
 	})
@@ -218,20 +231,28 @@ func (s *server) docAttachments(ctx context.Context, _ *request, d *replica.Doc)
 	return list, nil
 }
 
-// eachBlob visits the attachments in a view, in order. An index is a key.
-func eachBlob(path []string, view any, visit func([]string, commit.Blob)) {
-	switch v := view.(type) {
-	case commit.Blob:
-		visit(path, v)
-	case []any:
-		for i, element := range v {
-			eachBlob(append(path, strconv.Itoa(i)), element, visit)
+// docMissingAttachments lists what a copy of one document, or of all, would lack.
+func (s *server) docMissingAttachments(ctx context.Context, r *request) (any, error) {
+	var chosen []commit.ID
+	if r.text("doc") != "" {
+		d, err := s.openDoc(ctx, r)
+		if err != nil {
+			return nil, err
 		}
-	case map[string]any:
-		for _, key := range slices.Sorted(maps.Keys(v)) {
-			eachBlob(append(path, key), v[key], visit)
+		chosen = append(chosen, d.ID())
+	}
+
+	missing, err := s.node.MissingAttachments(ctx, chosen...)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range missing {
+		file := Attachment{Root: m.Root.String(), Path: Pointer(m.Path), Name: m.Name, Size: m.Size}
+		if err := r.out.item(MissingAttachment{Doc: m.DocName, Attachment: file, Earlier: m.Earlier}); err != nil {
+			return nil, err
 		}
 	}
+	return nil, nil
 }
 
 func (s *server) docFetchAttachments(ctx context.Context, _ *request, d *replica.Doc) (any, error) {

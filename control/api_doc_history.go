@@ -10,7 +10,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/adapter"
 )
 
 // Entry is a commit of a document.
@@ -60,7 +59,8 @@ func (c *Client) RebuildDoc(ctx context.Context, doc string) (Doc, error) {
 	return post[Doc](ctx, c, "doc/rebuild", url.Values{"doc": {doc}})
 }
 
-// ExportDoc returns a document with all its history, and the attachments that the node has, as a CAR. Call FetchAttachments first.
+// ExportDoc returns a document with all its history and attachments as a CAR. A whole CAR that lacks some ends with
+// node.ErrAttachmentsMissing instead of io.EOF.
 func (c *Client) ExportDoc(ctx context.Context, doc string) (*Data, error) {
 	return c.data(ctx, "doc/export", url.Values{"doc": {doc}})
 }
@@ -134,18 +134,18 @@ func (s *server) docCompact(ctx context.Context, _ *request, d *replica.Doc, now
 		Awaited: stringsOf(c.Awaited), Private: d.Private(), Due: c.Due, Reason: c.Reason}, err
 }
 
-// docExport answers with a document, all its history and its stored attachments as a CAR.
+// docExport answers with a document, all its history and its attachments as a CAR.
 func (s *server) docExport(ctx context.Context, r *request, w *dataWriter) error {
 	d, err := s.openDoc(ctx, r)
 	if err != nil {
 		return err
 	}
-	return adapter.Of(s.node).ExportDoc(ctx, d.ID(), w)
+	return s.node.ExportDoc(ctx, d.ID(), w)
 }
 
 // docImport stores an archive from docExport.
 func (s *server) docImport(ctx context.Context, r *request, _ *replica.Replica) (any, error) {
-	d, err := adapter.Of(s.node).ImportDoc(ctx, r.http.Body, r.text("name"))
+	d, err := s.node.ImportDoc(ctx, r.http.Body, r.text("name"))
 	if err != nil {
 		return nil, err
 	}

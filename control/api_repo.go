@@ -26,7 +26,8 @@ func (c *Client) Verify(ctx context.Context, problem func(node.VerifyProblem)) (
 	return r, err
 }
 
-// Backup returns a copy of the repo as a tar archive, without the segments in have.
+// Backup returns a copy of the repo as a tar archive, without the segments in have. A whole tar that lacks
+// attachments ends with node.ErrAttachmentsMissing instead of io.EOF.
 func (c *Client) Backup(ctx context.Context, have []node.SavedSegment) (*Data, error) {
 	list, err := json.Marshal(have)
 	if err != nil {

@@ -78,6 +78,8 @@ func (e *Error) Is(target error) bool {
 		return e.Code == CodeInterrupted
 	case node.ErrNoRepo:
 		return e.Code == CodeNoRepo
+	case node.ErrAttachmentsMissing:
+		return e.Reason == reasonMissingAttachments
 	}
 	return false
 }
@@ -118,6 +120,7 @@ func specificClasses() []class {
 		{CodeNotFound, "to add a keeper: p2pnode doc keeper add NAME MULTIADDR", false, is(replica.ErrNoKeeper)},
 		{CodeGeneral, "the edits are safe on this node; repeat the command when the keeper is repaired", true, is(replica.ErrKeeperFailed)},
 		// Attachments
+		{CodePartial, "repeat the command while the daemon runs and a member or keeper with the files is online; if one is lost, remove its value or forget its document", true, is(node.ErrAttachmentsMissing)},
 		{CodeCorrupt, "ask its author to attach the file again", false, is(node.ErrAttachmentDamaged)},
 		{CodeNotFound, "try again when its author, a keeper or a member who has fetched it is online", true, is(node.ErrAttachmentUnavailable)},
 		// Private documents
@@ -310,6 +313,9 @@ func Explain(err error) *Error {
 	if assemble.IsLost(err) {
 		e.Reason = assemble.ReasonLost
 	}
+	if errors.Is(err, node.ErrAttachmentsMissing) {
+		e.Reason = reasonMissingAttachments
+	}
 	return e
 }
 
@@ -337,6 +343,9 @@ func (e *Error) status() int {
 		return http.StatusInternalServerError
 	}
 }
+
+// reasonMissingAttachments tells a client that the data before the error is whole, and worth keeping.
+const reasonMissingAttachments = "missing-attachments"
 
 // reasonTooLarge is the reason that has an HTTP status of its own.
 const reasonTooLarge = "too-large"

@@ -171,6 +171,7 @@ func (s *server) docRoutes() []route {
 		{"POST", "doc/attach", s.upload(onDocWith(s, (*params).place, s.docAttach))},
 		{"GET", "doc/cat", s.data(s.docCat)},
 		{"GET", "doc/attachments", s.events(s.onDoc(s.docAttachments))},
+		{"GET", "doc/attachments/missing", s.events(s.docMissingAttachments)},
 		{"POST", "doc/attachments/fetch", s.events(s.onDoc(s.docFetchAttachments))},
 		{"POST", "doc/attachments/policy", s.events(s.docAttachmentPolicy)},
 		{"POST", "doc/upload", s.upload(s.onCachedDoc(s.docUpload))},

@@ -231,9 +231,11 @@ func (n *Node) SetFetchAttachments(ctx context.Context, doc commit.ID, all bool)
 	})
 }
 
-// ExportDoc writes a document's archive, with the attachments that are on this node in full.
-func (n adapterAPI) ExportDoc(ctx context.Context, doc commit.ID, w io.Writer) error {
+// ExportDoc writes a document's history and attachments as one archive. It first fetches the attachments that the node lacks.
+// If one that the document shows stays missing, the archive has all the rest, and the error is [ErrAttachmentsMissing].
+func (n *Node) ExportDoc(ctx context.Context, doc commit.ID, w io.Writer) error {
 	return n.withDoc(ctx, "export document", doc, func(ctx context.Context, d *replica.Doc) error {
+		n.gatherAttachments(ctx, d)
 		roots, err := d.Attachments(ctx)
 		if err != nil {
 			return err
@@ -249,16 +251,30 @@ func (n adapterAPI) ExportDoc(ctx context.Context, doc commit.ID, w io.Writer) e
 		if roots, err = d.Attachments(ctx); err != nil { // an edit may have added one
 			return err
 		}
+		missing := n.listMissing(ctx, d)
+
 		w = ctxio.Writer(ctx, w)
 		if err := archive.WriteBeforeAttachments(w, history.Bytes()); err != nil {
 			return err
 		}
-		return n.attachments.Export(ctx, w, roots)
+		if err := n.attachments.Export(ctx, w, roots); err != nil {
+			return err
+		}
+		return missingError(missing)
 	})
 }
 
-// ImportDoc is replica.Replica.Import, and then stores the archive's attachments. If that fails, the document stays.
-func (n adapterAPI) ImportDoc(ctx context.Context, r io.Reader, name string) (*replica.Doc, error) {
+// ImportDoc is [replica.Replica.Import], and then stores the attachments that [Node.ExportDoc] has written. If that fails, the
+// document stays.
+func (n *Node) ImportDoc(ctx context.Context, r io.Reader, name string) (d *replica.Doc, _ error) {
+	err := n.admit(ctx, "import document", func(ctx context.Context) (err error) {
+		d, err = n.importDoc(ctx, r, name)
+		return err
+	})
+	return d, err
+}
+
+func (n *Node) importDoc(ctx context.Context, r io.Reader, name string) (*replica.Doc, error) {
 	docs, err := n.Docs()
 	if err != nil {
 		return nil, err

@@ -40,6 +40,9 @@ type SavedSegment struct {
 // meanwhile.
 //
 // Of in-place content it holds the references, not the files. All blocks are verified, including those in have. The tar is complete even after ErrSourceDamaged.
+//
+// It first fetches the attachments that the node lacks. If one that a document shows stays missing, the tar has all the rest, and
+// the error is [ErrAttachmentsMissing].
 func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) error {
 	return adapterAPI{n}.BackupAs(ctx, w, have, repodir.Format)
 }
@@ -60,9 +63,19 @@ func (n adapterAPI) BackupAs(ctx context.Context, w io.Writer, have []SavedSegme
 		if err != nil {
 			return err
 		}
+
+		var missing []MissingAttachment
+		if docs, err := n.Docs(); err == nil { // otherwise the node has no documents, or Write reports their damage
+			n.gatherAttachments(ctx, docs.Docs()...)
+			missing = n.listMissing(ctx, docs.Docs()...)
+		}
+
 		source := backup.Source{Dir: n.dir, ReadOnly: n.readOnly, Disk: n.disk, State: state, Collector: n.collector,
 			Denylists: denylists, PSK: n.confinement.psk, Format: format}
-		return source.Write(ctx, w, segments)
+		if err := source.Write(ctx, w, segments); err != nil {
+			return err
+		}
+		return missingError(missing)
 	})
 }
 

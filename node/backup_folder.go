@@ -45,7 +45,8 @@ func (b *BackupFolder) Have() (have []SavedSegment) {
 }
 
 // Take updates the backup from the output of Node.Backup. An interruption leaves the previous backup intact. After
-// ErrSourceDamaged the backup is up to date, unless the result is zero. See also ErrBackupAhead.
+// ErrSourceDamaged the backup is up to date, unless the result is zero. So it is if r ends with ErrAttachmentsMissing, which Take
+// returns. See also ErrBackupAhead.
 func (b *BackupFolder) Take(r io.Reader) (BackupResult, error) {
 	switch {
 	case b.folder == nil:

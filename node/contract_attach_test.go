@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"crypto/rand"
 	"io"
 	"strings"
 
@@ -16,7 +17,10 @@ func attachMethods() []method {
 		{"node.Node.Attach", varies, func(*fixture) []any { return []any{strings.NewReader("text"), "name"} }},
 		{"node.Node.Attachments", 0, ofPrivate},
 		{"node.Node.ConfirmAttachments", 0, ofPrivate},
+		{"node.Node.ExportDoc", 0, func(f *fixture) []any { return []any{f.private.ID(), io.Discard} }},
 		{"node.Node.FetchAttachments", 0, ofPrivate},
+		{"node.Node.ImportDoc", 0, func(f *fixture) []any { return []any{f.docArchive(), rand.Text()} }},
+		{"node.Node.MissingAttachments", 0, func(f *fixture) []any { return []any{[]commit.ID{f.private.ID()}} }},
 		{"node.Node.OpenAttachment", 0, func(f *fixture) []any { return []any{f.attached()} }},
 		{"node.Node.PendingAttachments", 0, ofPrivate},
 		{"node.Node.SetFetchAttachments", 0, func(f *fixture) []any { return []any{f.private.ID(), false} }},

@@ -55,6 +55,9 @@ const (
 	fileSizeMax = 1 << 20
 )
 
+// ErrAttachmentsMissing is the verdict of a source whose stream is whole, but lacks attachments.
+var ErrAttachmentsMissing = errors.New("the copy is written, but lacks attachments that this node does not have")
+
 // Segment is a file of blocks as the source lists it.
 type Segment struct {
 	Name     string    `json:"name"`

@@ -106,10 +106,10 @@ func (f *Folder) Take(r io.Reader) (res Result, err error) {
 		res, err = (&update{Folder: f}).run(r)
 		err = errors.Join(err, lock.Close())
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, ErrAttachmentsMissing) { // the source has worded that one
 		return res, fmt.Errorf("back up to %s: %w", f.dir, err)
 	}
-	return res, nil
+	return res, err
 }
 
 // Suspect has the next run read all segments of the backup in dir, and copy the decayed ones again.

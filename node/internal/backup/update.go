@@ -46,11 +46,18 @@ func (u *update) run(r io.Reader) (Result, error) {
 	if err := u.receive(tar.NewReader(r)); err != nil {
 		return Result{}, err
 	}
-	// The source's verdict comes after the tar. If the report has it too, the tar is whole.
-	if _, err := io.Copy(io.Discard, r); err != nil && u.sourceDamage() == nil {
-		return Result{}, err
+
+	// The source's verdict comes after the tar. That is whole if it only lacks attachments, or if the report has the verdict too.
+	_, verdict := io.Copy(io.Discard, r)
+	lacksAttachments := errors.Is(verdict, ErrAttachmentsMissing)
+	if verdict != nil && !lacksAttachments && u.sourceDamage() == nil {
+		return Result{}, verdict
 	}
-	return u.finish(context.Background())
+	res, err := u.finish(context.Background())
+	if err == nil && lacksAttachments {
+		return res, verdict
+	}
+	return res, err
 }
 
 // doubtful reports whether the folder may hold needed blocks that the listed segments lack.

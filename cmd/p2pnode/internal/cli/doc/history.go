@@ -36,11 +36,11 @@ func docExportCommand(a *app) *cobra.Command {
 			if args[1] == "-" && env.IsTerminal(a.Stdout) {
 				return env.Usage("refusing to write an archive to a terminal: redirect the output to a file")
 			}
-			missing, unlisted := env.GatherAttachments(cmd.Context(), b, args[0])
-			if err := a.exportDoc(cmd.Context(), b, args[0], args[1]); err != nil {
-				return err
+			err := a.exportDoc(cmd.Context(), b, args[0], args[1])
+			if env.IsWritten(err) {
+				a.NameMissing(cmd.Context(), b, "the export", args[0])
 			}
-			if err := cmp.Or(unlisted, a.ReportMissing("the export", missing)); err != nil || args[1] == "-" {
+			if err != nil || args[1] == "-" {
 				return err
 			}
 			return a.End()
@@ -66,10 +66,11 @@ func (a *app) exportDoc(ctx context.Context, b *env.Backend, doc, name string) e
 		return err
 	}
 	defer f.Close()
-	if err := env.CopyTo(f, d); err != nil {
-		return err
+	verdict := env.CopyTo(f, d)
+	if !env.IsWritten(verdict) {
+		return verdict
 	}
-	return f.Commit()
+	return cmp.Or(f.Commit(), verdict)
 }
 
 func docForgetCommand(a *app) *cobra.Command {

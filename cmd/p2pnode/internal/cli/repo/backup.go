@@ -44,8 +44,6 @@ func backupCommand(a *app) *cobra.Command {
 
 func (a *app) backup(ctx context.Context, b *env.Backend, to string, quick bool) error {
 	inPlace := a.noteInPlace(ctx, b)
-	missing, unlisted := gatherAttachments(ctx, b)
-	reportMissing := func() error { return cmp.Or(a.ReportMissing("the backup", missing), unlisted) }
 	m := a.StartMeter("backup")
 	defer m.End()
 	if to == "-" {
@@ -56,10 +54,10 @@ func (a *app) backup(ctx context.Context, b *env.Backend, to string, quick bool)
 		defer d.Close()
 		err = env.CopyTo(io.MultiWriter(a.Stdout, m), d)
 		m.End()
-		if err != nil {
-			return err
+		if env.IsWritten(err) {
+			a.NameMissing(ctx, b, "the backup", "")
 		}
-		return reportMissing()
+		return err
 	}
 
 	// Tell the node which segments the folder already has, so that it sends only the others.
@@ -78,46 +76,26 @@ func (a *app) backup(ctx context.Context, b *env.Backend, to string, quick bool)
 		return err
 	}
 	defer d.Close()
-	r, err := folder.Take(io.TeeReader(d, m))
+	r, verdict := folder.Take(io.TeeReader(d, m))
 	m.End()
 	if r.KeyExposed {
 		a.Note("the file system of %s does not support permissions: any user who mounts it can read the private key", env.Display(to))
 	}
-	if err != nil {
-		return err
+	if !env.IsWritten(verdict) {
+		return verdict
 	}
 
 	result := struct {
 		node.BackupResult
 		InPlace int `json:"in_place,omitempty"` // roots whose files the backup lacks
 		// Missing lists the attachments that it lacks.
-		Missing []env.MissingAttachment `json:"missing,omitempty"`
-	}{r, inPlace, missing}
+		Missing []control.MissingAttachment `json:"missing,omitempty"`
+	}{r, inPlace, a.NameMissing(ctx, b, "the backup", "")}
 	err = a.Result(result, func() error {
 		a.Note("backed up %s of blocks in %s (%d new)", env.Size(r.Bytes), env.Count(r.Segments, "file"), r.New)
 		return nil
 	})
-	return cmp.Or(err, reportMissing())
-}
-
-// gatherAttachments fetches the attachments of all documents, and returns those that are still missing. The error must not stop
-// the backup, which saves what it can.
-func gatherAttachments(ctx context.Context, b *env.Backend) ([]env.MissingAttachment, error) {
-	var docs []string
-	for d, err := range b.Docs(ctx) {
-		if err != nil { // the node has no documents, or the backup reports their damage
-			break
-		}
-		if d.Private && d.Damaged == "" {
-			docs = append(docs, cmp.Or(d.Name, d.ID))
-		}
-	}
-
-	missing, err := env.GatherAttachments(ctx, b, docs...)
-	if err != nil {
-		return missing, &control.Error{Code: control.CodePartial, Retryable: true, Message: "the backup is written, but may lack attachments: " + err.Error()}
-	}
-	return missing, nil
+	return cmp.Or(err, verdict)
 }
 
 // noteInPlace reminds the user that a backup lacks the files of in-place roots, and returns the number of those.
