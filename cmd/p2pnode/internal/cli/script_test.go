@@ -42,11 +42,17 @@ const scriptMax = 5 * time.Minute
 //	tmpfs DIR OPTIONS     mount one, or with remount in OPTIONS change it
 //	bind DIR OTHER        have DIR at the place of OTHER too
 //	empty DIR             want a folder without any entry
+//
+// $FIXTURES is the folder testdata in the module's root.
 func TestScript(t *testing.T) {
 	if signal.Ignored(syscall.SIGHUP) { // as under nohup: daemons would inherit that
 		heard := make(chan os.Signal, 1)
 		signal.Notify(heard, syscall.SIGHUP)
 		t.Cleanup(func() { signal.Stop(heard) })
+	}
+	fixtures, err := filepath.Abs("../../../../testdata")
+	if err != nil {
+		t.Fatal(err)
 	}
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
@@ -66,6 +72,7 @@ func TestScript(t *testing.T) {
 		Setup: func(e *testscript.Env) error {
 			e.Values[daemonsKey{}] = make(daemons)
 			e.Setenv("P2PNODE_MDNS", "false")
+			e.Setenv("FIXTURES", fixtures)
 			e.Defer(func() { checkRepoFiles(t, e.WorkDir) })
 			return nil
 		},
