@@ -18,6 +18,7 @@ func TestHintsNameTheRepo(t *testing.T) {
 		"run p2pnode stop and then p2pnode daemon":               "run p2pnode stop --repo r and then p2pnode daemon --repo r",
 		"to open: p2pnode doc open TICKET":                       "to open: p2pnode doc open --repo r TICKET",
 		"ask the sender to run p2pnode share; or p2pnode pin ls": "ask the sender to run p2pnode share; or p2pnode pin ls --repo r",
+		"by an alias: p2pnode doc members NAME":                  "by an alias: p2pnode doc members --repo r NAME",
 		"to get it on another machine: p2pnode get p2pgetabc":    "",
 		"p2pnode restore --repo NEW FOLDER":                      "",
 		`parse path "p2pnode gc"`:                                "",

@@ -82,11 +82,13 @@ func addRepoFlag(root *cobra.Command, text, repo string) string {
 		if err != nil || cmd == root || cmd.Name() == "version" { // "a newer p2pnode version" is prose
 			return call
 		}
-		rest := strings.TrimPrefix(call, cmd.CommandPath())
+		depth := len(strings.Fields(cmd.CommandPath()))
+		path := strings.Join(strings.Fields(call)[:depth], " ") // as written, since it may end with an alias
+		rest := strings.TrimPrefix(call, path)
 		if rest == " --repo" || rest == " --help" || call == "p2pnode get TICKET" {
 			return call
 		}
-		return cmd.CommandPath() + " --repo " + repo + rest
+		return path + " --repo " + repo + rest
 	})
 }
 
