@@ -88,6 +88,7 @@ func (a *app) removedFrom(b *env.Backend, workspace string, r control.WorkspaceR
 func workspaceStatusCommand(a *app) *cobra.Command {
 	cmd := a.docAt(env.Reads(), "status WORKSPACE", "List the documents that a change of members has not reached", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
+			a.noteAllSpared(cmd.Context(), b, args[0])
 			s, err := b.WorkspaceStatus(cmd.Context(), args[0])
 			return a.settled(args[0], s, err)
 		})

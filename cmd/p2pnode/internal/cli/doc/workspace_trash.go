@@ -2,6 +2,7 @@ package doc
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,7 +23,7 @@ func workspaceTrashCommands(a *app) []*cobra.Command {
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			return env.PrintEach(a.Env, b.WorkspaceTrash(cmd.Context(), args[0]), func(d control.DeletedDoc) error {
 				if d.Spared {
-					a.Note("%s stays for edits of this node that its deleter lacked; save them with p2pnode doc copy, and then purge it", d.ID)
+					a.noteSpared(d)
 					return a.Item(d, d.ID, "spared", cmp.Or(d.Name, "-"))
 				}
 				return a.Item(d, d.ID, d.Expires.Format(time.RFC3339), cmp.Or(d.Name, "-"))
@@ -47,4 +48,17 @@ func workspaceTrashCommands(a *app) []*cobra.Command {
 		"A member with edits that the deleter lacked keeps the document, which its trash lists as spared.\n" +
 		"That member discards it with this command, whatever its role."
 	return []*cobra.Command{remove, trash, restore, purge}
+}
+
+func (a *app) noteSpared(d control.DeletedDoc) {
+	a.Note("%s stays in the trash for edits of this node that its deleter lacked; save them with p2pnode doc copy, and then purge it", d.ID)
+}
+
+// noteAllSpared tells of the work that only this node's trash has, which "complete" or "delivered" would otherwise hide.
+func (a *app) noteAllSpared(ctx context.Context, b *env.Backend, workspace string) {
+	for d := range b.WorkspaceTrash(ctx, workspace) { // the command's own request reports a failure
+		if d.Spared {
+			a.noteSpared(d)
+		}
+	}
 }
