@@ -39,7 +39,7 @@ type MissingAttachment struct {
 	DocName string // as [replica.Replica.Open] takes it: NAME, WORKSPACE/NAME or the ID
 	Root    cid.Cid
 	// Earlier means that the document's present value does not show it. Path, Name and Size are then unknown, as they are
-	// if the document cannot be read.
+	// if the document cannot be read in full.
 	Earlier bool
 	Path    []string // keys, and indexes in lists
 	Name    string
@@ -116,7 +116,9 @@ func (n *Node) listMissing(ctx context.Context, docs ...*replica.Doc) (list []Mi
 		for _, root := range roots {
 			isShown[root] = false
 		}
-		view, unreadable := d.View(ctx)
+		view, viewErr := d.View(ctx)
+		locked, lockedErr := d.Locked(ctx)
+		isWhole := viewErr == nil && lockedErr == nil && locked == 0 // otherwise the view may omit present values
 		name := docName(ctx, d)
 		adapterAPI{n}.EachAttachment(view, func(path []string, b commit.Blob) {
 			if _, isMissing := isShown[b.Root]; isMissing {
@@ -128,7 +130,7 @@ func (n *Node) listMissing(ctx context.Context, docs ...*replica.Doc) (list []Mi
 		slices.SortFunc(roots, func(a, b cid.Cid) int { return strings.Compare(a.KeyString(), b.KeyString()) })
 		for _, root := range roots {
 			if !isShown[root] {
-				list = append(list, MissingAttachment{Doc: d.ID(), DocName: name, Root: root, Earlier: unreadable == nil})
+				list = append(list, MissingAttachment{Doc: d.ID(), DocName: name, Root: root, Earlier: isWhole})
 			}
 		}
 	}

@@ -68,6 +68,17 @@ func TestAnEarlierAttachmentFailsNoCopy(t *testing.T) {
 	}
 }
 
+// A device without the key cannot tell which attachments the document shows, so each of them counts.
+func TestTheAttachmentOfALockedEditFailsACopy(t *testing.T) {
+	ann, stranger := online(t, node.Options{}), offlineRepo(t)
+	d := newAlbum(t, ann)
+	attachTo(t, ann, d, "photo", []byte("hers"))
+	handOver(t, d, stranger)
+	if err := stranger.Backup(t.Context(), io.Discard, nil); !errors.Is(err, node.ErrAttachmentsMissing) {
+		t.Errorf("the backup ends with %v", err)
+	}
+}
+
 func TestExportFetchesAttachmentsOrNamesThem(t *testing.T) {
 	ann, bob, cut := online(t, node.Options{}), online(t, node.Options{}), offlineRepo(t)
 	d, content := newAlbum(t, ann, bob, cut), randomBytes(1, 2<<20)

@@ -56,7 +56,7 @@ const (
 )
 
 // ErrAttachmentsMissing is the verdict of a source whose stream is whole, but lacks attachments.
-var ErrAttachmentsMissing = errors.New("the copy is written, but lacks attachments that this node does not have")
+var ErrAttachmentsMissing = errors.New("the copy lacks attachments that this node does not have")
 
 // Segment is a file of blocks as the source lists it.
 type Segment struct {

@@ -23,9 +23,12 @@ func (a *Env) NameMissing(ctx context.Context, b *Backend, subject, doc string) 
 		}
 
 		missing = append(missing, m)
-		if m.Earlier {
+		switch {
+		case m.Earlier:
 			a.Warn("%s lacks an earlier attachment of %s: %s", subject, Display(m.Doc), m.Root)
-		} else {
+		case m.Path == "":
+			a.Warn("%s lacks an attachment of %s, which this node cannot read in full: %s", subject, Display(m.Doc), m.Root)
+		default:
 			a.Warn("%s lacks the attachment %s of %s: %s", subject, Display(m.Path), Display(m.Doc), Display(cmp.Or(m.Name, m.Root)))
 		}
 	}
