@@ -12,7 +12,7 @@ type Unconfirmed struct {
 	// Restored means that it stems from a backup. A sync with a keeper ends that, or one with each of the Awaited devices.
 	Restored bool     `json:"restored,omitempty"`
 	Awaited  []string `json:"awaited,omitempty"`
-	// VoidRemovals lists the devices that this node has removed in vain.
+	// VoidRemovals lists the devices that this node, or a lost device, has removed in vain.
 	VoidRemovals []string `json:"void_removals,omitempty"`
 }
 

@@ -17,7 +17,7 @@ type Unconfirmed struct {
 	Restored bool     `json:",omitempty"`
 	Awaited  []string `json:",omitempty"`
 	// VoidRemovals lists the devices that this one has removed in vain, as when another manager has promoted them at the
-	// same time. Their removal by a higher role ends that too.
+	// same time, or that a lost device has. Their removal by a higher role ends that too.
 	VoidRemovals []string `json:",omitempty"`
 }
 

@@ -150,6 +150,8 @@ func (d *privateDoc) NoteLog(s *stored.State, amended bool) {
 // noteChange has the linked devices brought up to date.
 func (d *privateDoc) noteChange() { d.replica.links.Touch(d.id) }
 
+func (d *privateDoc) Complete(c *stored.Change) error { return d.place.CompleteRecovery(c) }
+
 // NoteReceived forwards the commits to the neighbours, and acts on any recovery among them.
 func (d *privateDoc) NoteReceived(ctx context.Context, turn stored.Turn, from peer.ID, c *stored.Change) {
 	applied := c.Report.Applied

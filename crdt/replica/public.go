@@ -175,6 +175,7 @@ func (d *publicDoc) SendRequest(ctx context.Context, _ ed25519.PrivateKey, to pe
 func (d *publicDoc) NoteLog(*stored.State, bool)                                        {}
 func (d *publicDoc) noteChange()                                                        {}
 func (d *publicDoc) NoteReceived(context.Context, stored.Turn, peer.ID, *stored.Change) {}
+func (d *publicDoc) Complete(*stored.Change) error                                      { return nil }
 func (d *publicDoc) Charge(peer.ID, uint64) error                                       { return nil }
 
 // NoteWritten announces this device's commits.

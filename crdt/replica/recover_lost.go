@@ -13,8 +13,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
-// LostWork returns the work of a lost device that has turned up after its recovery, and is void: its changes of members, and
-// the edits that no writer or keeper has repeated. Only an owner gets any.
+// LostWork returns the work of a lost device that its recovery has voided. An owner's device applies the removals and edits
+// again when they arrive, so this is the invitations, the edits without a key, and what release 0.6.0 has left void. Only
+// an owner gets any.
 // [Doc.Reapply] takes it over, and a repeated recovery with a cut rejects it. The index of a workspace adds the
 // edits of all its documents that are here.
 func (d *Doc) LostWork(ctx context.Context) (w crdt.LostWork, err error) {

@@ -47,15 +47,16 @@ func (x *loss) recoverAlone(l *lab) {
 	x.bob.SetOnline(true)
 	settle()
 	w := must.Get(x.d.LostWork(l.ctx))
-	areDevices(l.t, "void removals", w.Removed, 3)
+	areDevices(l.t, "void removals", w.Removed)
 	areDevices(l.t, "void invitations", w.Invited, 5)
+}
 
-	// A writer repeats the edit unasked.
-	if must.Get(x.b.Role(l.ctx, x.bob.Author())) == commit.Write {
-		shows(l.t, x.d, "map[chapter:written title:Trip]")
-	} else {
-		shows(l.t, x.d, "map[title:Trip]")
-	}
+// recoverApart recovers while all others are away, and gives Bob the result by a file.
+func (x *loss) recoverApart() {
+	offline(x.bob, x.cem)
+	x.heir.recover(x.key, replica.RecoverOptions{Doc: x.d.ID()})
+	x.bob.copyOf(x.d)
+	settle()
 }
 
 func TestRecoveryFromABackupCatchesUp(t *testing.T) {
@@ -68,18 +69,18 @@ func TestRecoveryFromABackupCatchesUp(t *testing.T) {
 	})
 }
 
-func TestReapply(t *testing.T) {
+func TestRecoveryCompletesItself(t *testing.T) {
 	inLab(t, func(l *lab) {
 		x := newLoss(l, grantTo(2, commit.Write))
 		x.recoverAlone(l)
-		refuses(l.t, "a writer", failure(x.b.Reapply(l.ctx, replica.ReapplyOptions{})), crdt.ErrRole)
-		must.Get(x.d.Reapply(l.ctx, replica.ReapplyOptions{}))
-		hasRoles(l.t, x.b, commit.None, commit.Write, commit.None, commit.Owner, commit.None)
-		shows(l.t, x.b, "map[chapter:written title:Trip]")
-		edit(l.t, x.d, set("later", 1))
-		if view(l.t, x.cem.copyOf(x.d))["later"] != nil {
-			l.t.Error("a member whom the lost device had removed reads on")
+		for _, d := range []*replica.Doc{x.b, x.d} {
+			hasRoles(l.t, d, commit.None, commit.Write, commit.None, commit.Owner, commit.None)
+			shows(l.t, d, "map[chapter:written title:Trip]")
 		}
+		edit(l.t, x.d, set("later", 1))
+		shows(l.t, x.cem.copyOf(x.d), "map[title:Trip]")
+
+		refuses(l.t, "a writer", failure(x.b.Reapply(l.ctx, replica.ReapplyOptions{})), crdt.ErrRole)
 		for _, n := range []byte{3, 5} {
 			must.Get(x.d.InviteCard(l.ctx, grantTo(n, 0).Card, commit.Read))
 		}
@@ -89,19 +90,122 @@ func TestReapply(t *testing.T) {
 	})
 }
 
-func TestReapplyWorkThatNoWriterHas(t *testing.T) {
-	for _, keyFirst := range []bool{false, true} {
-		inLab(t, func(l *lab) {
-			x := newLoss(l, grantTo(2, commit.Read))
-			if x.recoverAlone(l); !keyFirst {
-				refuses(l.t, "without the key", failure(x.d.Reapply(l.ctx, replica.ReapplyOptions{})), crdt.ErrLocked)
-			}
-			refuses(l.t, "another key", failure(x.d.Reapply(l.ctx, replica.ReapplyOptions{Key: new(replica.NewRecoveryKey())})), replica.ErrRecoveryKey)
-			must.Get(x.d.Reapply(l.ctx, replica.ReapplyOptions{Key: &x.key}))
-			shows(l.t, x.b, "map[chapter:written title:Trip]")
-			shows(l.t, x.cem.copyOf(x.d), "map[title:Trip]")
-		})
-	}
+func TestWriterWaitsForTheOwnerToRepeatALostRemoval(t *testing.T) {
+	inLab(t, func(l *lab) {
+		x := newLoss(l, grantTo(2, commit.Write))
+		x.recoverApart()
+		_, err := x.b.Update(l.ctx, func(tx *crdt.Tx) error { tx.Set("secret", 1); return nil })
+		refuses(l.t, "an edit", err, replica.ErrUnconfirmed)
+		shows(l.t, x.cem.copyOf(x.b), "map[title:Trip]")
+
+		x.bob.copyOf(x.heir.copyOf(x.b))
+		edit(l.t, x.b, set("secret", 1))
+		shows(l.t, x.heir.copyOf(x.b), "map[chapter:written secret:1 title:Trip]")
+		shows(l.t, x.cem.copyOf(x.b), "map[title:Trip]")
+	})
+}
+
+// The heir's history has the lost work from its start, as after an upgrade.
+func TestWorkThatIsVoidAlreadyWaitsForReapply(t *testing.T) {
+	inLab(t, func(l *lab) {
+		x := newLoss(l, grantTo(2, commit.Write))
+		x.recoverApart()
+		must.Do(x.heir.Forget(l.ctx, x.d.ID().String()))
+		d := x.heir.copyOf(x.b)
+		areDevices(l.t, "void removals", must.Get(d.LostWork(l.ctx)).Removed, 3)
+
+		must.Get(d.Reapply(l.ctx, replica.ReapplyOptions{Key: &x.key}))
+		x.bob.copyOf(d)
+		hasRoles(l.t, x.b, commit.None, commit.Write, commit.None, commit.Owner, commit.None)
+		edit(l.t, x.b, set("later", 1))
+		shows(l.t, x.cem.copyOf(x.b), "map[title:Trip]")
+	})
+}
+
+// Cem is a member again for a while. The lost device had made no cut, so his edit of that time stays.
+func TestRepeatedRemovalKeepsAcceptedWork(t *testing.T) {
+	inLab(t, func(l *lab) {
+		x := newLoss(l, grantTo(2, commit.Write))
+		x.recoverApart()
+		c := x.cem.copyOf(x.d)
+		edit(l.t, c, set("note", "Cem's"))
+		x.heir.copyOf(c)
+		x.heir.copyOf(x.b)
+		hasRoles(l.t, x.d, commit.None, commit.Write, commit.None, commit.Owner, commit.None)
+		shows(l.t, x.d, "map[note:Cem's title:Trip]")
+	})
+}
+
+func TestDemotionDoesNotSettleALostRemoval(t *testing.T) {
+	inLab(t, func(l *lab) {
+		x := newLoss(l, grantTo(2, commit.Write))
+		x.recoverApart()
+		must.Get(x.d.SetRole(l.ctx, x.cem.Author(), commit.Read))
+		x.heir.copyOf(x.b)
+		hasRoles(l.t, x.d, commit.None, commit.Write, commit.None, commit.Owner, commit.None)
+	})
+}
+
+func TestRecoveryKeepsEditsThatOnlyAReaderHas(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, heir := l.trio()
+		key := replica.NewRecoveryKey()
+		a := ann.foundWith(key, grantTo(2, commit.Read))
+		edit(l.t, a, set("title", "Trip"))
+		d := heir.copyOf(a)
+		edit(l.t, a, set("chapter", "written"))
+		b := bob.copyOf(a)
+		ann.stop()
+		heir.recover(key, replica.RecoverOptions{Doc: d.ID()})
+		shows(l.t, d, "map[title:Trip]")
+
+		l.connect(bob, heir)
+		settle()
+		shows(l.t, d, "map[chapter:written title:Trip]")
+		shows(l.t, b, "map[chapter:written title:Trip]")
+	})
+}
+
+// The edit needs history that the heir has dropped, and so arrives as a whole log from Cem.
+func TestRecoveryIsCompletedAfterACompaction(t *testing.T) {
+	inLab(t, func(l *lab) {
+		ann, bob, cem := l.trio()
+		heir, key := l.dialling(4, nil), replica.NewRecoveryKey()
+		a := ann.foundWith(key, grantTo(2, commit.Read), grantTo(3, commit.Read))
+		edit(l.t, a, set("title", "Trip"))
+		d := heir.copyOf(a)
+		edit(l.t, a, set("chapter", "written"))
+		b := bob.copyOf(a)
+		offline(ann, bob, cem)
+		heir.recover(key, replica.RecoverOptions{Doc: d.ID()})
+		for i := range 20 {
+			edit(l.t, d, set("filler", i))
+		}
+		must.Get(d.Compact(l.ctx))
+		c := cem.copyOf(d)
+		if must.Get(d.CompactNow(l.ctx)).Forgotten == 0 {
+			l.t.Fatal("the heir has dropped no history")
+		}
+
+		cem.copyOf(b)
+		heir.copyOf(c)
+		shows(l.t, d, "map[chapter:written filler:19 title:Trip]")
+	})
+}
+
+// The lost device had replaced the key, and a reader cannot pass that on.
+func TestReapplyOpensWorkThatNoWriterHas(t *testing.T) {
+	inLab(t, func(l *lab) {
+		x := newLoss(l, grantTo(2, commit.Read))
+		x.recoverAlone(l)
+		shows(l.t, x.d, "map[title:Trip]")
+		refuses(l.t, "without the key", failure(x.d.Reapply(l.ctx, replica.ReapplyOptions{})), crdt.ErrLocked)
+		refuses(l.t, "another key", failure(x.d.Reapply(l.ctx, replica.ReapplyOptions{Key: new(replica.NewRecoveryKey())})), replica.ErrRecoveryKey)
+		must.Get(x.d.Reapply(l.ctx, replica.ReapplyOptions{Key: &x.key}))
+		shows(l.t, x.d, "map[chapter:written title:Trip]")
+		shows(l.t, x.b, "map[chapter:written title:Trip]")
+		shows(l.t, x.cem.copyOf(x.d), "map[title:Trip]")
+	})
 }
 
 func TestACutRejectsLostWork(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 )
 
 // Doc is a *crdt.Doc, which embeds a Handle.
@@ -47,3 +48,8 @@ func Void(doc Doc) []commit.ID {
 
 // HasRepeats reports whether any commit since the last compaction repeats void edits.
 func HasRepeats(d Doc) bool { return d.inner().Rules.HasRepeats() }
+
+// LostRemovals returns the removals and demotions by some lost devices that a recovery has voided. Any member gets them.
+func LostRemovals(d Doc, isLost func(commit.Author) bool) []rules.LostRemoval {
+	return d.inner().Rules.LostMembers(rules.Loss{Of: isLost}).Removals
+}

@@ -20,11 +20,24 @@ type Removal struct {
 	Cut    []commit.ID
 }
 
+// Loss selects among the work that recoveries have voided.
+type Loss struct {
+	Of func(commit.Author) bool // the lost devices; nil for all
+	// Known is a version. The work that it has together with its recovery is left out.
+	Known []int
+}
+
 // LostMembers is the changes of membership by lost devices that a recovery has voided.
 type LostMembers struct {
-	Removed  []authority.Member // that have their roles back
-	Removals []Amendment        // repeat those changes
+	Removals []LostRemoval
 	Invited  []authority.Member
+}
+
+// LostRemoval is a void removal or demotion of one device.
+type LostRemoval struct {
+	Commit commit.ID
+	Member authority.Member // with the role that it has back
+	Again  Amendment        // has the same effect
 }
 
 // Manages reports whether a role is that of a manager or an owner. The recovery key is offline, so it takes no part in

@@ -84,8 +84,8 @@ type Repeats interface {
 	// Accepted returns the edits that had their effect in an earlier version and have lost it, if this replica may
 	// repeat them.
 	Accepted(before []int) []int
-	// LostEdits returns the edits that recoveries have voided, and that nobody has repeated. Only an owner gets any.
-	LostEdits(read Reading) ([]int, error)
+	// LostEdits returns the edits that recoveries have voided, and that nobody has repeated.
+	LostEdits(of Loss, read Reading) ([]int, error)
 	// DraftRepeats returns the commits that repeat some void edits.
 	DraftRepeats(edits []int, read Reading) ([]*commit.Control, error)
 }
@@ -172,8 +172,8 @@ type Amendments interface {
 	Devices() []authority.Member
 	// RemovalProof returns the amendments that show a former member its removal, parents first.
 	RemovalProof(commit.Author) []block.Block
-	// LostMembers returns the changes of membership that recoveries have voided. Only an owner gets any.
-	LostMembers() LostMembers
+	// LostMembers returns the changes of membership that recoveries have voided.
+	LostMembers(of Loss) LostMembers
 }
 
 // Storage covers horizons, compacted history and snapshots.

@@ -35,12 +35,12 @@ func (r *Rules) Roster() *authority.Roster                { return new(authority
 func (r *Rules) Devices() []authority.Member              { return nil }
 func (r *Rules) Person(commit.Author) commit.Person       { return commit.Person{} }
 func (r *Rules) RemovalProof(commit.Author) []block.Block { return nil }
-func (r *Rules) LostMembers() rules.LostMembers           { return rules.LostMembers{} }
+func (r *Rules) LostMembers(rules.Loss) rules.LostMembers { return rules.LostMembers{} }
 
-func (r *Rules) HasRepeats() bool                        { return false }
-func (r *Rules) IsRepeated(int) bool                     { return false }
-func (r *Rules) Repeaters(commit.Author) []commit.Author { return nil }
-func (r *Rules) Accepted([]int) []int                    { return nil }
-func (r *Rules) LostEdits(rules.Reading) ([]int, error)  { return nil, nil }
+func (r *Rules) HasRepeats() bool                                   { return false }
+func (r *Rules) IsRepeated(int) bool                                { return false }
+func (r *Rules) Repeaters(commit.Author) []commit.Author            { return nil }
+func (r *Rules) Accepted([]int) []int                               { return nil }
+func (r *Rules) LostEdits(rules.Loss, rules.Reading) ([]int, error) { return nil, nil }
 
 func (r *Rules) DraftRepeats([]int, rules.Reading) ([]*commit.Control, error) { return nil, nil }

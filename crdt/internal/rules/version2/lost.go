@@ -12,14 +12,14 @@ import (
 )
 
 // A recovery voids the lost device's commits that it has not seen. The writers and keepers that had accepted them repeat
-// the edits, and an owner can repeat the others. A new grant would be unsafe: a keeper could forward it without the next
+// the edits, and an owner repeats the others. A new grant would be unsafe: a keeper could forward it without the next
 // removal, so that writers send the device their keys.
 //
 // Up to release 0.6.0 an owner copied those edits instead. A copy names the latest originals by commit.OpUndo, which has
 // no effect on another author's commits. A repeat leaves those originals out.
 
-func (p *Rules) LostMembers() (w rules.LostMembers) {
-	for _, r := range p.recoveries() {
+func (p *Rules) LostMembers(of rules.Loss) (w rules.LostMembers) {
+	for _, r := range p.recoveries(of) {
 		p.addLostMembers(&w, r)
 	}
 	return w
@@ -30,13 +30,15 @@ type recovery struct {
 	commit  int
 	unaware authority.Set // the amendments that do not follow it
 	lost    map[commit.Author]bool
+	known   []int // a version whose commits are left out, or nil
 }
 
-func (p *Rules) recoveries() (list []recovery) {
-	if p.Role(p.replica.Author) < commit.Owner {
-		return nil
-	}
+// hasVoided reports whether commit n is a lost device's, and is not left out.
+func (r recovery) hasVoided(h *history.History, n int) bool {
+	return r.lost[h.AuthorOf(n)] && !h.Graph.Contains(r.known, n)
+}
 
+func (p *Rules) recoveries(of rules.Loss) (list []recovery) {
 	// Go from the newest amendment back, so that a later recovery with a cut is known first. The devices that it names
 	// do not count as lost.
 	var cuts []*commit.Revocation // they void work on purpose
@@ -52,6 +54,9 @@ func (p *Rules) recoveries() (list []recovery) {
 
 		// The lost devices are those that the revocation names, among the grants that do not follow it.
 		r := recovery{commit: a.commit, lost: make(map[commit.Author]bool)}
+		if p.history.Graph.Contains(of.Known, a.commit) {
+			r.known = of.Known
+		}
 		for k := range p.amendments {
 			e := p.roster.Entry(k)
 			if e.Past().Has(i) {
@@ -60,7 +65,7 @@ func (p *Rules) recoveries() (list []recovery) {
 			r.unaware = r.unaware.With(k)
 			for _, g := range e.Grants {
 				if x.Names(g.Card) && !slices.ContainsFunc(cuts, func(cut *commit.Revocation) bool { return cut.Names(g.Card) }) {
-					r.lost[g.Card.Device] = true
+					r.lost[g.Card.Device] = of.Of == nil || of.Of(g.Card.Device)
 				}
 			}
 		}
@@ -73,49 +78,56 @@ func (p *Rules) recoveries() (list []recovery) {
 func (p *Rules) addLostMembers(w *rules.LostMembers, r recovery) {
 	now, without := p.now(), p.view(r.unaware)
 	for _, m := range without.Members() {
-		if r.lost[m.By] && now.Role(m.Card.Device) < m.Role && !p.revokedBeyond(r.unaware, m.Card) && !slices.Contains(w.Invited, m) {
+		if r.lost[m.By] && now.Role(m.Card.Device) < m.Role && !p.revokedBeyond(r.unaware, m.Card, m.Role) && !slices.Contains(w.Invited, m) {
 			w.Invited = append(w.Invited, m)
 		}
 	}
 	for i, a := range p.amendments {
 		e := p.roster.Entry(i)
-		if !r.lost[e.Author] || !without.Effective().Has(i) || now.Effective().Has(i) {
+		if !r.hasVoided(p.history, a.commit) || !without.Effective().Has(i) || now.Effective().Has(i) {
 			continue
 		}
 		for _, m := range now.Members() {
 			left, stays := without.Member(m.Card.Device)
+			isListed := func(x rules.LostRemoval) bool { return x.Member == m }
 			if !e.Revocation.Names(m.Card) || m.Role <= left.Role || m.Role >= commit.Owner ||
-				p.revokedBeyond(r.unaware, m.Card) || slices.Contains(w.Removed, m) {
+				p.revokedBeyond(r.unaware, m.Card, left.Role) || slices.ContainsFunc(w.Removals, isListed) {
 				continue
 			}
-			again := rules.Amendment{Remove: &rules.Removal{Device: m.Card.Device, Cut: p.history.Named(a.cut)}}
+			again := rules.Amendment{Remove: &rules.Removal{Device: m.Card.Device}}
+			if len(e.Revocation.Cut) > 0 {
+				again.Remove.Cut = p.history.Named(a.cut)
+			}
 			if stays {
 				again.Grants = []commit.Grant{left.Grant}
 			}
-			w.Removed, w.Removals = append(w.Removed, m), append(w.Removals, again)
+			w.Removals = append(w.Removals, rules.LostRemoval{Commit: e.ID, Member: m, Again: again})
 		}
 	}
 }
 
-// revokedBeyond reports whether an effective revocation outside a set names a device, whose role is then settled.
-func (p *Rules) revokedBeyond(s authority.Set, card commit.Card) bool {
+// revokedBeyond reports whether an effective revocation outside a set has left a device at most some role. Its role is
+// then settled, whatever it has been granted since.
+func (p *Rules) revokedBeyond(s authority.Set, card commit.Card, role commit.Role) bool {
+	exceeds := func(g commit.Grant) bool { return g.Card.Device == card.Device && g.Role > role }
 	for i := range p.amendments {
-		if !s.Has(i) && p.now().Effective().Has(i) && p.roster.Entry(i).Revocation.Names(card) {
+		e := p.roster.Entry(i)
+		if !s.Has(i) && p.now().Effective().Has(i) && e.Revocation.Names(card) && !slices.ContainsFunc(e.Grants, exceeds) {
 			return true
 		}
 	}
 	return false
 }
 
-func (p *Rules) LostEdits(read rules.Reading) (lost []int, _ error) {
+func (p *Rules) LostEdits(of rules.Loss, read rules.Reading) (lost []int, _ error) {
 	h := p.history
 
 	// Find the void edits of lost devices. Leave out those that would be void without the recovery too, and those whose
 	// author had seen it.
-	for _, r := range p.recoveries() {
+	for _, r := range p.recoveries(of) {
 		voidAnyway := p.voidIn(p.view(r.unaware))
 		for _, n := range p.unrepeated(h.Graph.Heads()) {
-			isLost := r.lost[h.AuthorOf(n)] && p.isEdit(n) && !history.Has(voidAnyway, n)
+			isLost := r.hasVoided(h, n) && p.isEdit(n) && !history.Has(voidAnyway, n)
 			if isLost && !h.Graph.Contains([]int{n}, r.commit) && !p.isCut(p.now(), n) && !p.isFinal(n) {
 				lost = append(lost, n)
 			}

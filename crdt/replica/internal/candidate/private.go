@@ -79,9 +79,13 @@ func absorbPrivate(ctx context.Context, turn stored.Turn, from peer.ID, b *Candi
 	if err := d.Charge(from, size); err != nil {
 		return applied, err
 	}
-	err = turn.Replace(context.WithoutCancel(ctx), tip, h, replacement) // a cancellation must not leave it half done
-	if err != nil {
+	ctx = context.WithoutCancel(ctx) // a cancellation must not leave it half done
+	if err := turn.Replace(ctx, tip, h, replacement); err != nil {
 		turn.Unload(err) // so that the next load calls repairLog
+		return len(h.Blocks), err
+	}
+	if replacement == stored.Completed {
+		err = turn.KeepWork(ctx, tip.Heads)
 	}
 	return len(h.Blocks), err
 }

@@ -1,5 +1,5 @@
 // Package confirm stops a device from writing for members whom its user may take for removed: after a restore, and after
-// one of its own removals has become void. docs/protocols/private-format.md has the rules.
+// one of its own removals, or a lost device's, has become void. docs/protocols/private-format.md has the rules.
 //
 // Read confirm.go first. void.go finds the void removals, and set.go stores the confirmations and asks the members.
 //
@@ -64,7 +64,7 @@ func (d *Doc) Review(core *crdt.Doc) {
 
 	self, members := x.set.Author, roster.Of(core)
 	own, _ := members.Find(self)
-	void := voidRemovals(roster.Authority(core), members, self)
+	void := append(voidRemovals(roster.Authority(core), members, self), lostRemovals(core, self)...)
 
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -174,8 +174,8 @@ func (d *Doc) Check() error {
 
 	switch {
 	case len(s.VoidRemovals) > 0:
-		return fmt.Errorf("%w: this device's removal of %s is void after a concurrent change of members, so that device would read the edit; "+
-			"ask a higher role to repeat the removal, or accept the member: %s", ErrUnconfirmed, s.VoidRemovals[0], d.command())
+		return fmt.Errorf("%w: the removal of %s is void after a concurrent change of members, so that device would read the edit; "+
+			"ask a higher role to repeat the removal, sync with an owner after a recovery, or accept the member: %s", ErrUnconfirmed, s.VoidRemovals[0], d.command())
 	case s.Restored:
 		return fmt.Errorf("%w: it was restored, and may list a member who has been removed since; "+
 			"sync with a keeper or all other members, or check the members and run: %s", ErrUnconfirmed, d.command())

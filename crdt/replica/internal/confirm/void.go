@@ -3,9 +3,12 @@ package confirm
 import (
 	"slices"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
+	"github.com/p2pnode/p2pnode/crdt/internal/inspect"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
 // A voidRemoval is a revocation that was to leave a device no role, though it reads on.
@@ -25,6 +28,20 @@ func voidRemovals(r *authority.Roster, members roster.List, by commit.Author) (l
 			if m.Card.Device != by && e.Revocation.Names(m.Card) && !isReadmitted(r, i, m.Card) {
 				list = append(list, voidRemoval{e.ID, m.Card.Device})
 			}
+		}
+	}
+	return list
+}
+
+// lostRemovals returns those that a recovery has voided. An owner makes them again as soon as it has them.
+func lostRemovals(core *crdt.Doc, self commit.Author) (list []voidRemoval) {
+	lost := workspace.LostDevices(core)
+	if len(lost) == 0 {
+		return nil
+	}
+	for _, x := range inspect.LostRemovals(core, func(device commit.Author) bool { return slices.Contains(lost, device) }) {
+		if device := x.Member.Card.Device; device != self && !x.Member.Keeper && len(x.Again.Grants) == 0 {
+			list = append(list, voidRemoval{x.Commit, device})
 		}
 	}
 	return list

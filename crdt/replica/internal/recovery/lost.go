@@ -11,10 +11,62 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
+
+// Complete adds to a change the removals and edits of some lost devices that it has brought, in this owner's name. They
+// reach the disk with their cause, so no key is wrapped in between. The next edit starts the new epoch.
+func (d *Doc) Complete(c *stored.Change, lost []commit.Author) error {
+	if len(lost) == 0 {
+		return nil
+	}
+	core := c.State.Core
+	w, err := core.LostWorkOf(lost, store.IDs(c.Before)...)
+	if err != nil {
+		return err
+	}
+	if membership.CheckOwnMembers(core) != nil { // a workspace's documents follow their index
+		w.Removals = nil
+	}
+
+	m := membership.Amending{Change: c, Core: core, Device: d.set.Author}
+	for _, a := range w.Removals {
+		if err := cmp.Or(c.MergeHeads(), d.removeAgain(&m, a)); err != nil {
+			return err
+		}
+	}
+	if len(w.Edits) == 0 {
+		return nil
+	}
+
+	if err := core.RepeatEdits(w.Edits); err != nil {
+		return err
+	}
+	c.Report.Restored = append(c.Report.Restored, w.Edits...)
+	_, err = c.SealAll()
+	return err
+}
+
+// removeAgain makes a lost removal, if need be without its cut: the member must not read on for lack of a key.
+func (d *Doc) removeAgain(m *membership.Amending, a crdt.Amendment) error {
+	err := m.Emit(a)
+	if errors.Is(err, crdt.ErrLocked) && len(a.Remove.Cut) > 0 {
+		d.set.Log.Warn("a lost device's cut cannot be read yet; to discard the member's work, repeat the removal with it",
+			"doc", d.id, "member", a.Remove.Device, "cut", a.Remove.Cut)
+		a.Remove.Cut = nil
+		err = m.Emit(a)
+	}
+	if errors.Is(err, crdt.ErrMember) { // an earlier one has voided its invitation
+		return nil
+	}
+	if err == nil {
+		d.set.Log.Warn("a removal or demotion by a lost device has turned up, and is made again", "doc", d.id, "member", a.Remove.Device)
+	}
+	return err
+}
 
 // Reapply repeats the lost work in this document alone, without the network. The recovery key may be nil.
 func (d *Doc) Reapply(ctx context.Context, key ed25519.PrivateKey) (w crdt.LostWork, err error) {
@@ -76,7 +128,7 @@ func (d *Doc) repeatEdits(ctx context.Context) error {
 	return cmp.Or(err, refused)
 }
 
-// ReportLostWork logs that new commits hold lost work.
+// ReportLostWork logs that new commits hold lost work which Complete has left: invitations, and edits without a key.
 func (d *Doc) ReportLostWork(ctx context.Context, turn stored.Turn, applied []block.Block) {
 	var w crdt.LostWork
 	err := turn.Use(ctx, func(s *stored.State) (err error) {

@@ -5,39 +5,34 @@ import (
 	"context"
 	"crypto/ed25519"
 	"fmt"
-	"slices"
 
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membership"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
-// lostDevices returns the devices that recoveries have removed from an index, if this device owns it.
-func lostDevices(index *crdt.Doc, me commit.Author) (lost roster.List) {
-	if index.Role(me) < commit.Owner {
+// CompleteRecovery takes over the work that a change has brought of the devices that the document, or its workspace, has lost.
+func (d *Doc) CompleteRecovery(c *stored.Change) error {
+	isFirst := len(c.Before) == 0 // whatever is void in those commits was so before
+	if isFirst || c.State.Core.Role(d.set.Author) != commit.Owner {
 		return nil
 	}
-	amendments, everyone := roster.Authority(index), roster.Everyone(index)
-	for i := range amendments.Len() {
-		e := amendments.Entry(i)
-		recovers := index.Role(e.Author) == commit.Recovery && !workspace.IsStamped(e.Author, e.Amendment)
-		if x := e.Revocation; recovers && x != nil && len(x.Cut) == 0 {
-			lost = append(lost, everyone.Filter(func(m crdt.Device) bool { return x.Names(m.Card) })...)
-		}
+	if w := d.Workspace(); w != nil {
+		return d.Recovery().Complete(c, w.Team().Lost)
 	}
-	return lost
+	if membership.CheckOwnMembers(c.State.Core) != nil { // its index is not here
+		return nil
+	}
+	return d.Recovery().Complete(c, workspace.LostDevices(c.State.Core))
 }
 
-// LostEdits returns the void edits of the documents that have work of a lost device. The index decides who is lost: in
-// a document, the removal of its creator looks like a recovery too.
+// LostEdits returns the void edits of the documents that have work of a lost device. Only an owner gets any.
 func (w *Workspace) LostEdits(ctx context.Context) (map[*Doc][]commit.ID, error) {
-	lost, err := stored.Query(ctx, w.index.stored, func(s *stored.State) roster.List { return lostDevices(s.Core, w.index.set.Author) })
-	if err != nil || len(lost) == 0 {
-		return nil, err
+	lost := w.Team().Lost
+	if len(lost) == 0 || w.me().Role < commit.Owner {
+		return nil, nil
 	}
 	l, err := w.listing(ctx)
 	if err != nil {
@@ -47,8 +42,8 @@ func (w *Workspace) LostEdits(ctx context.Context) (map[*Doc][]commit.ID, error)
 	edits := make(map[*Doc][]commit.ID)
 	for _, d := range w.Present(ctx, l) {
 		err := d.stored.Use(ctx, func(s *stored.State) error {
-			work, err := s.Core.LostWork()
-			if slices.ContainsFunc(work.Edits, func(id commit.ID) bool { author, _ := s.Core.AuthorOf(id); return lost.Has(author) }) {
+			work, err := s.Core.LostWorkOf(lost)
+			if len(work.Edits) > 0 {
 				edits[d] = work.Edits
 			}
 			return err

@@ -15,6 +15,9 @@ import (
 type Hooks interface {
 	Listener
 	Limits
+	// Complete may add commits to a change that has applied some from elsewhere, before it is written. The document is
+	// locked. An error does not fail the change.
+	Complete(c *Change) error
 }
 
 // Listener hears of a document's changes once they are on disk.

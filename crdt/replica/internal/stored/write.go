@@ -58,6 +58,16 @@ func (d *Doc) Write(ctx context.Context, op Operation) error {
 	return err
 }
 
+// KeepWork follows a Replace that has added commits to an earlier version. It makes the repeats and removals that would have
+// been written with those commits, had they been applied one by one.
+func (t Turn) KeepWork(ctx context.Context, before []crdt.Head) error {
+	_, err := t.Write(ctx, func(c *Change) error {
+		c.Before, c.replaced = before, true
+		return nil
+	})
+	return err
+}
+
 // prepare makes a change in memory.
 func (d *Doc) prepare(ctx context.Context, n attempt, c *Change, op Operation) (crashed bool, err error) {
 	s, err := d.loadAndLock(ctx)
@@ -65,14 +75,14 @@ func (d *Doc) prepare(ctx context.Context, n attempt, c *Change, op Operation) (
 		return false, err
 	}
 	defer d.mu.Unlock()
-	*c = Change{State: s, group: s.group, Key: d.set.Key, Now: uint64(time.Now().UnixMilli())}
+	*c = Change{State: s, group: s.group, Key: d.set.Key, Now: uint64(time.Now().UnixMilli()), Before: s.Tip.Heads}
 	s.group = nil
-	crashed, err = d.guard(ctx, s, n, func() error { return c.run(op, n) })
+	crashed, err = d.guard(ctx, s, n, func() error { return c.run(op, d.hooks, n) })
 	if c.uncorrected != nil {
 		d.set.Log.Warn("correct an undo or a migration after concurrent edits", "doc", d.id, "err", c.uncorrected)
 	}
 	if c.unrepeated != nil {
-		d.set.Log.Error("keep the edits that were accepted before their author's removal", "doc", d.id, "err", c.unrepeated)
+		d.set.Log.Error("keep the work of a removed or lost device", "doc", d.id, "err", c.unrepeated)
 	}
 	if err != nil {
 		c.group.end(d.unwritten(err))
@@ -166,6 +176,8 @@ type Change struct {
 	State *State
 	Key   ed25519.PrivateKey // signs new commits
 	Now   uint64             // their timestamp, in Unix milliseconds
+	// Before is the version that the device had stored before it heard of the change.
+	Before []crdt.Head
 
 	group         *group        // the pending edits, or nil
 	Own           []block.Block // commits made here
@@ -176,6 +188,7 @@ type Change struct {
 	AppliedHeads  []crdt.Head   // before the corrections
 	heads         []crdt.Head
 	steps         []Step // for followers
+	replaced      bool   // another log has brought the change: see Turn.KeepWork
 	lockedChanged bool   // the number of locked commits has changed
 
 	// Each of these is nil unless it must be written too.
@@ -187,7 +200,7 @@ type Change struct {
 
 // run seals the pending edits and runs op. It takes the heads and, if one is due, a snapshot at
 // once, because others may edit again before the change is written.
-func (c *Change) run(op Operation, n attempt) (err error) {
+func (c *Change) run(op Operation, hooks Hooks, n attempt) (err error) {
 	if err := c.sealGroup(); err != nil {
 		return err
 	}
@@ -198,8 +211,11 @@ func (c *Change) run(op Operation, n attempt) (err error) {
 		return err
 	}
 	c.early = len(c.Own)
-	if s.Core.AmendmentCount() != amendments {
-		c.unrepeated = c.repeatAccepted()
+	if len(c.Report.Applied) > 0 || c.replaced {
+		c.unrepeated = hooks.Complete(c)
+	}
+	if s.Core.AmendmentCount() != amendments || c.replaced {
+		c.unrepeated = errors.Join(c.unrepeated, c.repeatAccepted())
 	}
 	c.lockedChanged = s.Core.Locked() != locked
 	c.recordRest()
@@ -286,7 +302,7 @@ func (c *Change) Apply(blocks []block.Block, heads []crdt.Head) (err error) {
 // repeatAccepted repeats the stored edits that the change has voided. The repeat reaches the disk with its cause, and no
 // watcher sees the state in between. One that cannot be made does not fail the change, since a removal must hold.
 func (c *Change) repeatAccepted() error {
-	edits, err := c.State.Core.RepeatAccepted(store.IDs(c.State.Tip.Heads)...)
+	edits, err := c.State.Core.RepeatAccepted(store.IDs(c.Before)...)
 	if err != nil || len(edits) == 0 {
 		return err
 	}

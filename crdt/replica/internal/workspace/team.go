@@ -16,6 +16,7 @@ import (
 type Team struct {
 	Members  roster.List // with the keepers and the recovery key
 	Recovery commit.Card
+	Lost     []commit.Author // see LostDevices
 
 	id         commit.ID
 	amendments *authority.Roster
@@ -57,7 +58,25 @@ func TeamOf(index *crdt.Doc) *Team {
 	}
 	t.version = versionOf(r, t.view)
 	t.notices = noticesOf(r, t.view)
+	t.Lost = LostDevices(index)
 	return t
+}
+
+// LostDevices returns the devices that recoveries without a cut have removed from an index or a single document. In a
+// workspace the index decides, since in its documents the removal of a creator looks like a recovery too.
+func LostDevices(core *crdt.Doc) (lost []commit.Author) {
+	r := roster.Authority(core)
+	for i := range r.Len() {
+		e := r.Entry(i)
+		x := e.Revocation
+		if x == nil || len(x.Cut) > 0 || core.Role(e.Author) != commit.Recovery || IsStamped(e.Author, e.Amendment) {
+			continue
+		}
+		for _, m := range roster.Everyone(core).Filter(func(m crdt.Device) bool { return x.Names(m.Card) }) {
+			lost = append(lost, m.Card.Device)
+		}
+	}
+	return lost
 }
 
 // Amendments returns the number of the index's amendments. The team changes only when it does.

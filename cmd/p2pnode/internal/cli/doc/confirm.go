@@ -28,7 +28,7 @@ func docConfirmCommand(a *app) *cobra.Command {
 		})
 	cmd.Long = "Accept the present members of a private document or workspace, and print its ID. This device\n" +
 		"refuses edits while they may include someone whom you take for removed: after a restore, and after\n" +
-		"a concurrent promotion has voided your removal. Check them first with \"p2pnode doc members\".\n\n" +
+		"a concurrent promotion or a recovery has voided a removal. Check them first with \"p2pnode doc members\".\n\n" +
 		"A restored document needs no confirmation once it has synced with a keeper or all other members."
 	cmd.Flags().BoolVar(&all, "all", false, "confirm every restored document and workspace that has no void removal")
 	return cmd
@@ -82,8 +82,8 @@ func unconfirmed(name string, u *control.Unconfirmed) *control.Error {
 		return nil
 	case len(u.VoidRemovals) > 0:
 		return &control.Error{Code: control.CodePartial,
-			Message: fmt.Sprintf("%s is read-only here, since your removal of %s is void", name, u.VoidRemovals[0]),
-			Hint:    "ask a higher role to repeat it, or accept the member: p2pnode doc confirm " + name}
+			Message: fmt.Sprintf("%s is read-only here, since the removal of %s is void", name, u.VoidRemovals[0]),
+			Hint:    "ask a higher role to repeat it, sync with an owner after a recovery, or accept the member: p2pnode doc confirm " + name}
 	}
 	return &control.Error{Code: control.CodePartial, Retryable: true,
 		Message: fmt.Sprintf("%s is read-only here, since its backup may lack a removal", name),
