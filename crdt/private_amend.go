@@ -41,7 +41,8 @@ type Device struct {
 // Afterwards call Rekey, which shuts removed members out, and then Supply, which lets new ones in.
 //
 // Edits must be sealed. The error is [ErrRole] if the author may not make the change, [ErrLocked] if a cut names a
-// locked commit, and [ErrVersion] in a document of version 1, which has [Tx.Grant].
+// locked commit. A document of version 1 has [Tx.Grant], and gives [ErrVersion] for all but the removal of a device. There a
+// cut discards only [LateWork], and the error is the same if it leaves out any other edit.
 func (d *Doc) Amend(key ed25519.PrivateKey, wall uint64, change Amendment) (block.Block, Head, Report, error) {
 	b, head, report, err := d.editor.Amend(key, wall, rules.Amendment{Grants: change.Grants, Remove: (*rules.Removal)(change.Remove)})
 	return b, Head(head), reportOf(report), err

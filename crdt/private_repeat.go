@@ -7,7 +7,7 @@ import (
 )
 
 // RepeatAccepted keeps the work that this replica had accepted before it heard of a removal or demotion. A writer or
-// keeper of a private document calls it after each Apply or Amend that has changed the members, with the heads from before
+// keeper calls it after each Apply or Amend that has changed the members or voided commits, with the heads from before
 // that call, and then Seal until it returns the zero Block. It returns the edits that have lost their effect since, and
 // that those commits repeat. Edits that a cut has discarded are not among them.
 //
@@ -15,7 +15,7 @@ import (
 // it. A repeat needs no key, and is not held.
 func (d *Doc) RepeatAccepted(before ...commit.ID) ([]commit.ID, error) {
 	h := d.core.History
-	edits := d.core.Rules.Accepted(h.Known(before))
+	edits := d.core.Rules.Ledger().Accepted(d.core.Author, h.Known(before))
 	if len(edits) == 0 {
 		return nil, nil
 	}
@@ -36,23 +36,22 @@ type LateWork struct {
 // concurrently with any other call of d.
 func (d *Doc) LateWork() (list []LateWork) {
 	h, r := d.core.History, d.core.Rules
-	if !r.HasRepeats() {
+	if len(r.Ledger().Repeats()) == 0 {
 		return nil
 	}
 
 	repeated := make(map[commit.Author][]int)
 	for n := range h.Count() {
-		if r.IsRepeated(n) {
+		if r.Ledger().IsRepeated(n) && r.Role(h.AuthorOf(n)) < commit.Write {
 			repeated[h.AuthorOf(n)] = append(repeated[h.AuthorOf(n)], n)
 		}
 	}
 
 	// An edit that one of several concurrent revocations had seen is not late.
-	roster := r.Roster()
 	for device, edits := range repeated {
-		cut := h.Known(roster.View(roster.All()).Departures(device))
+		cut := h.Known(r.Departures(device))
 		if late := slices.DeleteFunc(edits, func(n int) bool { return h.Graph.Contains(cut, n) }); len(late) > 0 {
-			list = append(list, LateWork{Device: device, Edits: h.Named(late), By: r.Repeaters(device), Cut: h.Named(h.ByID(cut))})
+			list = append(list, LateWork{Device: device, Edits: h.Named(late), By: r.Ledger().Repeaters(device), Cut: h.Named(h.ByID(cut))})
 		}
 	}
 	slices.SortFunc(list, func(a, b LateWork) int { return slices.Compare(a.Device[:], b.Device[:]) })

@@ -1,6 +1,7 @@
 package crdt_test
 
 import (
+	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -74,7 +75,7 @@ func newStaff(t *testing.T) (ann, bob, cem, reader, keeper *device) {
 type chronicle struct {
 	*testing.T
 	random   *rand.Rand
-	people   []*device // the owner, a manager, three writers, a reader, a keeper
+	people   []*device // the owner, a manager, three writers, a reader, and a keeper or another reader
 	entries  []*chronicleEntry
 	revoked  map[*device]bool
 	cut      map[*device]bool
@@ -90,14 +91,21 @@ type chronicleEntry struct {
 	isSeen   bool      // a revocation of its author follows it
 }
 
-func newChronicle(t *testing.T, seed uint64) *chronicle {
+func newChronicle(t *testing.T, seed uint64, private bool) *chronicle {
 	cryptotest.SetGlobalRandom(t, seed)
 	h := &chronicle{
-		T: t, random: rand.New(rand.NewPCG(seed, 0)), people: newTeam(t, 8)[:7],
+		T: t, random: rand.New(rand.NewPCG(seed, 0)),
 		revoked: make(map[*device]bool), cut: make(map[*device]bool), returned: make(map[*device]bool),
 	}
+	roles := []commit.Role{commit.Manage, commit.Write, commit.Write, commit.Write, commit.Read, commit.Read}
+	if !private {
+		h.people = newPublicTeam(t, roles...)
+		return h
+	}
+
+	h.people = newTeam(t, 8)[:7]
 	owner := h.people[0]
-	for i, role := range []commit.Role{commit.Manage, commit.Write, commit.Write, commit.Write, commit.Read, commit.Read} {
+	for i, role := range roles {
 		must.Succeed(t, owner.amend(crdt.Amendment{Grants: []commit.Grant{{Card: h.people[i+1].card, Role: role, Keeper: i == 5}}}))
 	}
 	owner.jot("")
@@ -156,7 +164,7 @@ func (h *chronicle) sync(to, from *device) {
 		return
 	}
 	to.hear(from)
-	if to.Role(to.card.Device) < commit.Write && to != h.people[6] {
+	if to.Role(to.card.Device) < commit.Write && !(to == h.people[6] && to.Private()) {
 		return
 	}
 	void := inspect.Void(to.Doc)
@@ -172,12 +180,12 @@ func (h *chronicle) revoke(by, target *device) {
 	if h.random.IntN(2) == 0 {
 		a.Grants = []commit.Grant{{Card: target.card, Role: commit.Read}}
 	}
-	if h.random.IntN(8) == 0 {
+	if h.random.IntN(8) == 0 && (by.Private() || a.Grants == nil) {
 		a.Remove.Cut, _ = by.Version()
 	}
 
 	var err error
-	by.hearing(func() { err = by.amend(a) })
+	by.hearing(func() { err = by.change(a) })
 	if errors.Is(err, crdt.ErrRole) || errors.Is(err, crdt.ErrMember) {
 		return
 	}
@@ -190,7 +198,7 @@ func (h *chronicle) revoke(by, target *device) {
 }
 
 func (h *chronicle) invite(target *device) {
-	must.Succeed(h, h.people[0].amend(crdt.Amendment{Grants: []commit.Grant{{Card: target.card, Role: commit.Write}}}))
+	must.Succeed(h, h.people[0].change(crdt.Amendment{Grants: []commit.Grant{{Card: target.card, Role: commit.Write}}}))
 	h.returned[target] = true
 }
 
@@ -211,6 +219,9 @@ func (h *chronicle) check() (repeated int) {
 		if owner.Role(d.card.Device) > commit.None && string(d.Dump()) != string(owner.Dump()) {
 			h.Fatalf("a member shows %q, and the owner %q", d.text(), owner.text())
 		}
+	}
+	if !owner.Private() && !bytes.Equal(must.Get(owner.Snapshot()), must.Get(fresh.Snapshot())) {
+		h.Error("the snapshot depends on the order of arrival")
 	}
 
 	void := inspect.Void(owner.Doc)
@@ -254,17 +265,19 @@ func (h *chronicle) checkEffect(e *chronicleEntry, hasEffect bool) {
 }
 
 func TestAcceptedEditsOutlastRemovals(t *testing.T) {
-	repeated := 0
-	for i := range *repeatSeeds {
-		t.Run(fmt.Sprint(*repeatFirst+i), func(t *testing.T) {
-			h := newChronicle(t, *repeatFirst+i)
-			for range 60 {
-				h.step()
-			}
-			repeated += h.check()
-		})
+	for _, kind := range []string{"private", "public"} {
+		repeated := 0
+		for i := range *repeatSeeds {
+			t.Run(fmt.Sprint(kind, "/", *repeatFirst+i), func(t *testing.T) {
+				h := newChronicle(t, *repeatFirst+i, kind == "private")
+				for range 60 {
+					h.step()
+				}
+				repeated += h.check()
+			})
+		}
+		t.Logf("%d edits were repeated in %s documents", repeated, kind)
 	}
-	t.Logf("%d edits were repeated", repeated)
 }
 
 func TestRepeatedEditStaysVoidInTheLog(t *testing.T) {

@@ -66,6 +66,8 @@ const (
 	OpFrom                // no object; Data: a fork's source, then its heads; after the first commit, the parent whose transaction goes on
 	OpHorizon             // no object; Data: a commit's ID, the document's digest at it, and their signature (SignBase)
 	OpRevert              // no operands; takes away the effect on a Text or List of the commits that OpUndo names: see Commit.Extended
+	OpRepeat              // no object; Data: the last edit that a public document's writer repeats; Count: the lowest generation of those
+	OpCut                 // no object; Data: an author; Count: the generation from which its void edits are not repeated
 	codes                 // at most codesMax
 )
 
@@ -91,6 +93,7 @@ type Op struct {
 //	          add: delta; in a set: length, data
 //	          set, remove: length, data
 //	          role: role, 32 bytes
+//	          repeat, cut: generation, 32 bytes
 //	          undo, from: 32 bytes
 //	          horizon: 128 bytes
 //	          make, clear, revert: nothing
@@ -103,7 +106,7 @@ type Ops struct {
 	Document []Op // the operations without an object
 	body     []byte
 	blobs    bool // a value is a Blob
-	reverts  bool // one is an OpRevert
+	extended bool // one needs a Commit.Extended
 }
 
 // All yields the operations. Their Data must not be changed.
@@ -130,8 +133,8 @@ func (o *Ops) Edits() bool {
 
 // CheckFormat returns an error if the operations need another format than their commit has.
 func (o *Ops) CheckFormat(c *Commit) error {
-	if o.reverts && !c.Extended {
-		return fmt.Errorf("parse operations: a revert in a commit of an earlier format: %w", ErrMalformed)
+	if o.extended && !c.Extended {
+		return fmt.Errorf("parse operations: a revert, repeat or cut in a commit of an earlier format: %w", ErrMalformed)
 	}
 	return nil
 }
@@ -196,7 +199,7 @@ func parseOps(data []byte) (*Ops, error) {
 			o.Document = append(o.Document, op)
 		}
 	}
-	o.blobs, o.reverts = check.blobs, check.reverts
+	o.blobs, o.extended = check.blobs, check.extended
 
 	if err := cmp.Or(r.Err(), check.Err()); err != nil {
 		return nil, fmt.Errorf("parse operations: %w: %w", ErrMalformed, err)
@@ -211,10 +214,10 @@ func (o *Ops) reader() *reader {
 // reader decodes operations.
 type reader struct {
 	*pack.Reader
-	objects []Object
-	cursors []int64 // where the last operation in each object has ended
-	blobs   bool    // a value was a Blob
-	reverts bool    // an operation was an OpRevert
+	objects  []Object
+	cursors  []int64 // where the last operation in each object has ended
+	blobs    bool    // a value was a Blob
+	extended bool    // an operation needed a Commit.Extended
 }
 
 // numberMax is the largest position or count. It decides whether a commit is valid, so it holds on every word size.
@@ -268,7 +271,11 @@ func (r *reader) op() Op {
 	case OpHorizon:
 		op.Data = r.Bytes(HorizonSize)
 	case OpRevert:
-		r.reverts = true
+		r.extended = true
+	case OpRepeat, OpCut:
+		op.Count = r.UpTo(math.MaxInt32)
+		op.Data = r.Bytes(len(ID{}))
+		r.extended = true
 	}
 	return op
 }
@@ -328,7 +335,7 @@ func (r *reader) cutValue(data []byte) (value, rest []byte) {
 // fits reports whether the operation applies to objects of this kind. An object of -1 is the document.
 func (c Code) fits(kind Kind, object int) bool {
 	switch c {
-	case OpRole, OpUndo, OpFrom, OpHorizon:
+	case OpRole, OpUndo, OpFrom, OpHorizon, OpRepeat, OpCut:
 		return object < 0
 	case OpMake, OpClear:
 		return object >= 0

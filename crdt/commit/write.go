@@ -67,7 +67,7 @@ func (w *Writer) Add(op Op) {
 		b = pack.AppendSized(b, op.Data)
 	case OpUndo, OpFrom, OpHorizon:
 		b = append(b, op.Data...)
-	case OpRole:
+	case OpRole, OpRepeat, OpCut:
 		b = append(binary.AppendUvarint(b, uint64(op.Count)), op.Data...)
 	}
 	w.body = b

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/held"
@@ -172,15 +174,44 @@ func (d *publicDoc) SendRequest(ctx context.Context, _ ed25519.PrivateKey, to pe
 
 // Version 1 has no catalog, keepers or linked devices to inform, and its topic forwards announcements by itself.
 
-func (d *publicDoc) NoteLog(*stored.State, bool)                                        {}
-func (d *publicDoc) noteChange()                                                        {}
-func (d *publicDoc) NoteReceived(context.Context, stored.Turn, peer.ID, *stored.Change) {}
-func (d *publicDoc) Complete(*stored.Change) error                                      { return nil }
-func (d *publicDoc) Charge(peer.ID, uint64) error                                       { return nil }
+func (d *publicDoc) NoteLog(*stored.State, bool)   {}
+func (d *publicDoc) noteChange()                   {}
+func (d *publicDoc) Complete(*stored.Change) error { return nil }
+func (d *publicDoc) Charge(peer.ID, uint64) error  { return nil }
+
+func (d *publicDoc) NoteReceived(ctx context.Context, turn stored.Turn, _ peer.ID, c *stored.Change) {
+	d.reportLateWork(ctx, turn, c)
+}
 
 // NoteWritten announces this device's commits.
 func (d *publicDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
 	if len(c.Own) > 0 {
 		d.topic.Publish(c.Own, heads)
 	}
+}
+
+// remove implements Doc.Remove.
+func (d *publicDoc) remove(ctx context.Context, who commit.Author, cut []commit.ID) (removal Removal, _ error) {
+	var refused error // the pending edits of others must still be written
+	err := d.stored.Write(ctx, func(c *stored.Change) error {
+		if err := c.MergeHeads(); err != nil {
+			return err
+		}
+		role := c.State.Core.Role(who)
+		b, head, report, err := c.State.Core.Amend(c.Key, c.Now, crdt.Amendment{Remove: &crdt.Removal{Device: who, Cut: cut}})
+		if refused = err; err != nil {
+			return nil
+		}
+
+		c.Add(b)
+		c.Report.Void, removal.Commit = report.Void, head.ID
+		if role > commit.None {
+			removal.Removed = []crdt.Device{{Grant: commit.Grant{Card: commit.Card{Device: who}, Role: role}}}
+		}
+		return nil
+	})
+	if err := cmp.Or(err, refused); err != nil {
+		return Removal{}, err
+	}
+	return removal, nil
 }

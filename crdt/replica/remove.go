@@ -50,7 +50,13 @@ type Removal struct {
 //
 // Remove cancels this node's open tickets, as does every manager that receives the removal. Repeating it with a cut
 // discards work afterwards. With a cut in the index of a workspace, it is [Workspace.Remove].
+//
+// In a public document, Remove takes an author's role and fetches nothing. A cut there discards only late work, and the
+// error is [crdt.ErrVersion] if it leaves out any other edit.
 func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
+	if p, ok := d.version.(*publicDoc); ok {
+		return p.remove(ctx, who, o.Cut)
+	}
 	if len(o.Cut) > 0 && d.stored.Touch(ctx) == nil && d.IsWorkspace() {
 		return d.cutWorkspace(ctx, who, o)
 	}

@@ -53,7 +53,7 @@ func (w *Workspace) LateWork(ctx context.Context) (list []LateWork, err error) {
 }
 
 // reportLateWork tells a manager by the log that a change has brought late work.
-func (d *privateDoc) reportLateWork(ctx context.Context, turn stored.Turn, c *stored.Change) {
+func (d *Doc) reportLateWork(ctx context.Context, turn stored.Turn, c *stored.Change) {
 	var late []crdt.LateWork
 	err := turn.Use(ctx, func(s *stored.State) error {
 		isManager := inspect.HasRepeats(s.Core) && s.Core.Role(d.replica.author) >= commit.Manage
@@ -73,8 +73,12 @@ func (d *privateDoc) reportLateWork(ctx context.Context, turn stored.Turn, c *st
 
 func isRepeat(b block.Block) bool {
 	c, _, err := commit.Decode(b)
-	if err != nil || c.Envelope == nil || c.Envelope.IsEdit() {
+	if err != nil || !c.Extended {
 		return false
+	}
+	if c.Envelope == nil {
+		ops, err := commit.ParseOps(c.Ops)
+		return err == nil && slices.ContainsFunc(ops.Document, func(op commit.Op) bool { return op.Code == commit.OpRepeat })
 	}
 	control, err := commit.ParseControl(c)
 	return err == nil && control.Repeat != nil

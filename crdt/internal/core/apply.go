@@ -210,7 +210,6 @@ func (a *applying) finish() error {
 		if err := d.rebuildWithout(unproven, from); err != nil {
 			return err
 		}
-		a.report.Void = slices.DeleteFunc(a.batch.Voided, func(id commit.ID) bool { return unproven[id] || outside[id] })
 	}
 	if a.batch.Hidden != nil {
 		a.reportHidden()

@@ -84,7 +84,7 @@ func (d *Doc) entry(n int) (Entry, history.Received, error) {
 	if err != nil {
 		return Entry{}, c, fmt.Errorf("log of %s: %w", d.ID, err)
 	}
-	repeated := d.Rules.IsRepeated(n)
+	repeated := d.Rules.Ledger().IsRepeated(n)
 	return Entry{ID: c.ID, Commit: c.Commit, Void: repeated || d.IsVoid(n), Repeated: repeated, Locked: d.Rules.IsLocked(n)}, c, nil
 }
 

@@ -45,7 +45,7 @@ func (d *Doc) OpsOf(c *commit.Commit) (*commit.Ops, error) {
 }
 
 func isSnapshot(data []byte) bool {
-	return slices.Contains([]string{version1.Magic, version2.Magic}, history.MagicOf(data))
+	return slices.Contains([]string{version1.Magic, version1.MagicWithRepeats, version2.Magic}, history.MagicOf(data))
 }
 
 // readRules reads a snapshot up to its root.

@@ -52,6 +52,8 @@ type History interface {
 	Writers() iter.Seq[Writer]
 	// MayWrite reports whether an author may write as of the version with these heads.
 	MayWrite(a commit.Author, version []int) bool
+	// Revises reports whether commit n may change the effect of commit at, or of its ancestors.
+	Revises(n, at int) bool
 	// Compacted reports whether commit 0 is a horizon whose ancestors were dropped.
 	Compacted() bool
 }
@@ -93,7 +95,7 @@ type Horizon struct {
 	Proposal
 	Witnessed bool
 
-	outside map[int]bool            // commits concurrent with At or with a parent before it, and their descendants
+	outside map[int]bool            // commits that are concurrent with At, have a parent before it or revise it, and their descendants
 	acks    map[commit.Author][]int // each author's first commits that follow By
 }
 
@@ -120,7 +122,7 @@ func (z *Horizon) add(h History, n int, parents []int) {
 	}
 	outside := func(p int) bool { return z.outside[p] }
 	precedes := func(p int) bool { return p < z.At }
-	if slices.ContainsFunc(parents, outside) || slices.ContainsFunc(parents, precedes) || len(parents) == 0 {
+	if slices.ContainsFunc(parents, outside) || slices.ContainsFunc(parents, precedes) || len(parents) == 0 || h.Revises(n, z.At) {
 		z.outside[n] = true
 		return
 	}

@@ -19,8 +19,10 @@ type script struct {
 	removed commit.Author
 }
 
-func (s *script) Graph() *causal.Graph                   { return &s.graph }
-func (s *script) Commit(n int) Commit                    { return s.commits[n] }
+func (s *script) Graph() *causal.Graph  { return &s.graph }
+func (s *script) Commit(n int) Commit   { return s.commits[n] }
+func (s *script) Revises(int, int) bool { return false }
+
 func (s *script) Compacted() bool                        { return false }
 func (s *script) MayWrite(a commit.Author, _ []int) bool { return a != s.removed }
 

@@ -47,7 +47,7 @@ func Void(doc Doc) []commit.ID {
 }
 
 // HasRepeats reports whether any commit since the last compaction repeats void edits.
-func HasRepeats(d Doc) bool { return d.inner().Rules.HasRepeats() }
+func HasRepeats(d Doc) bool { return len(d.inner().Rules.Ledger().Repeats()) > 0 }
 
 // LostRemovals returns the removals and demotions by some lost devices that a recovery has voided. Any member gets them.
 func LostRemovals(d Doc, isLost func(commit.Author) bool) []rules.LostRemoval {

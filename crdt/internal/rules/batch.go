@@ -5,8 +5,6 @@ import "github.com/p2pnode/p2pnode/crdt/commit"
 // Batch collects the effects that the commits of one delivery have on earlier commits. Once there are any, the state
 // must be computed again.
 type Batch struct {
-	// Voided lists the commits that were applied and have become void for good.
-	Voided []commit.ID
 	// Hidden is not nil if commits may have lost or gained their effect. It holds those that had none until then.
 	Hidden map[commit.ID]bool
 	// Disputed means that a manager known to be removed has changed roles or named a horizon.
@@ -16,7 +14,7 @@ type Batch struct {
 }
 
 // IsStale reports whether the state must be computed again.
-func (b *Batch) IsStale() bool { return len(b.Voided) > 0 || b.Hidden != nil }
+func (b *Batch) IsStale() bool { return b.Hidden != nil }
 
 // Hidden returns the commits that have no effect on the state: some void ones, and all that are locked.
 func Hidden(r Rules, void []int) map[commit.ID]bool {

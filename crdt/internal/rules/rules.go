@@ -73,17 +73,12 @@ type Validity interface {
 	VoidGiven(n int) []int
 }
 
-// Repeats keeps the work that a revocation has voided, though a remaining member had accepted it. All lists ascend.
+// Repeats keeps the work that a revocation has voided, though a remaining member had accepted it. Lists of edits ascend.
 type Repeats interface {
-	// HasRepeats reports whether the history has any repeat.
-	HasRepeats() bool
-	// IsRepeated reports whether commit n is a void edit that has its effect now.
-	IsRepeated(n int) bool
-	// Repeaters returns the devices whose repeats of an author's edits count.
-	Repeaters(of commit.Author) []commit.Author
-	// Accepted returns the edits that had their effect in an earlier version and have lost it, if this replica may
-	// repeat them.
-	Accepted(before []int) []int
+	Ledger() *Ledger
+	// Departures returns the revocations without a cut by which a device has lost the right to write: the first ones since
+	// its last grant of that right.
+	Departures(commit.Author) []commit.ID
 	// LostEdits returns the edits that recoveries have voided, and that nobody has repeated.
 	LostEdits(of Loss, read Reading) ([]int, error)
 	// DraftRepeats returns the commits that repeat some void edits.

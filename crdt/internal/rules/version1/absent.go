@@ -1,15 +1,13 @@
 package version1
 
 import (
-	"crypto/ed25519"
-
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 )
 
-// Version 1 has no keys, attachments, amendments or commits of control.
+// Version 1 has no keys, attachments, roster or recovery.
 
 func (r *Rules) IsLocked(int) bool                           { return false }
 func (r *Rules) Locked() int                                 { return 0 }
@@ -23,24 +21,10 @@ func (r *Rules) DraftMerge() *commit.Control          { return nil }
 func (r *Rules) DraftEpoch() (*commit.Control, error) { return nil, nil }
 func (r *Rules) DraftWraps() (*commit.Control, error) { return nil, nil }
 
-func (r *Rules) DraftAmendment(rules.Amendment) (*commit.Control, error) {
-	return nil, rules.ErrVersion
-}
-
-func (r *Rules) EncodeControl(ed25519.PrivateKey, []int, uint64, *commit.Control) (block.Block, error) {
-	return block.Block{}, rules.ErrVersion
-}
-
 func (r *Rules) Roster() *authority.Roster                { return new(authority.Roster) }
 func (r *Rules) Devices() []authority.Member              { return nil }
 func (r *Rules) Person(commit.Author) commit.Person       { return commit.Person{} }
 func (r *Rules) RemovalProof(commit.Author) []block.Block { return nil }
 func (r *Rules) LostMembers(rules.Loss) rules.LostMembers { return rules.LostMembers{} }
 
-func (r *Rules) HasRepeats() bool                                   { return false }
-func (r *Rules) IsRepeated(int) bool                                { return false }
-func (r *Rules) Repeaters(commit.Author) []commit.Author            { return nil }
-func (r *Rules) Accepted([]int) []int                               { return nil }
 func (r *Rules) LostEdits(rules.Loss, rules.Reading) ([]int, error) { return nil, nil }
-
-func (r *Rules) DraftRepeats([]int, rules.Reading) ([]*commit.Control, error) { return nil, nil }

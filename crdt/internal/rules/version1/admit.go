@@ -24,6 +24,9 @@ func (r *Rules) Admit(c history.Received, parents []int, b *rules.Batch) (*commi
 	if role < commit.Write {
 		return nil, fmt.Errorf("author %s lacks the write role: %w", c.Commit.Author, rules.ErrRole)
 	}
+	if v, ok := verdictOf(role, ops); ok && r.Floor() >= 0 && v.from <= r.history.Gens[r.Floor()] {
+		return nil, fmt.Errorf("it repeats or cuts edits that a horizon has made final: %w", history.ErrBeforeHorizon)
+	}
 	return r.add(c, parents, role, ops, b), nil
 }
 
@@ -37,35 +40,39 @@ func (r *Rules) Repeat(c history.Received, parents []int, b *rules.Batch) (*comm
 
 // add adds a valid commit, and returns its operations unless the whole state must be computed again.
 func (r *Rules) add(c history.Received, parents []int, role commit.Role, ops *commit.Ops, b *rules.Batch) *commit.Ops {
-	n := r.history.Add(c.ID, c.Commit.Author, parents)
-	if role == commit.Manage && slices.ContainsFunc(ops.Document, governs) && r.IsVoid(r.Tips(), n) {
+	// Only these commits can change which earlier ones have an effect, so only then is the list taken for a comparison.
+	judges := b.Hidden == nil && (slices.ContainsFunc(ops.Document, revises) || r.ledger.Awaits(c.ID))
+	var voidBefore []int
+	if judges {
+		voidBefore = r.Void(r.Tips())
+	}
+	n := r.record(c, parents, role, ops)
+
+	if role == commit.Manage && slices.ContainsFunc(ops.Document, governs) && r.isRevoked(r.Tips(), n) {
 		b.Disputed = true
 	}
-	for _, g := range grants(c.Commit, n, role, ops) {
-		b.Voided = append(b.Voided, r.grantVoiding(g)...)
+	if judges && !slices.Equal(voidBefore, slices.DeleteFunc(r.Void(r.Tips()), func(c int) bool { return c == n })) {
+		b.Hidden = rules.Hidden(r, voidBefore)
 	}
-	r.history.NoteUndos(n, ops)
-	r.trackHorizons(n, parents, role, ops.Document)
 	if b.IsStale() {
 		return nil
 	}
 	return ops
 }
 
-// grantVoiding records a change of role, and returns the commits that this voids: a removed member's concurrent ones.
-func (r *Rules) grantVoiding(g grant) (voided []commit.ID) {
-	if g.role >= commit.Write {
+// record adds a valid commit to the history.
+func (r *Rules) record(c history.Received, parents []int, role commit.Role, ops *commit.Ops) (n int) {
+	n = r.history.Add(c.ID, c.Commit.Author, parents)
+	for _, g := range grants(c.Commit, n, role, ops) {
 		r.grant(g)
-		return nil
 	}
-	before := r.Void(r.Tips())
-	r.grant(g)
-	for _, c := range r.Void(r.Tips()) {
-		if !history.Has(before, c) {
-			voided = append(voided, r.history.IDs[c])
-		}
+	if v, ok := verdictOf(role, ops); ok && n > 0 {
+		v.commit = n
+		r.addVerdict(v)
 	}
-	return voided
+	r.history.NoteUndos(n, ops)
+	r.trackHorizons(n, parents, role, ops.Document)
+	return n
 }
 
 // Readd keeps no operations: parsing them again is cheaper than holding all commits in memory.
@@ -74,13 +81,7 @@ func (r *Rules) Readd(c history.Received, parents []int) (_ *commit.Ops, keep bo
 	if err != nil {
 		return nil, false, err
 	}
-	role := r.roleOf(c.Commit, parents)
-	n := r.history.Add(c.ID, c.Commit.Author, parents)
-	for _, g := range grants(c.Commit, n, role, ops) {
-		r.grant(g)
-	}
-	r.history.NoteUndos(n, ops)
-	r.trackHorizons(n, parents, role, ops.Document)
+	r.record(c, parents, r.roleOf(c.Commit, parents), ops)
 	return nil, false, nil
 }
 
@@ -102,3 +103,8 @@ func ParseOps(c *commit.Commit) (*commit.Ops, error) {
 
 // governs reports whether an operation is one that only managers may make.
 func governs(op commit.Op) bool { return op.Code == commit.OpRole || op.Code == commit.OpHorizon }
+
+// revises reports whether an operation may change the effect of other commits.
+func revises(op commit.Op) bool {
+	return op.Code == commit.OpRepeat || op.Code == commit.OpCut || (op.Code == commit.OpRole && op.Count < int(commit.Write))
+}

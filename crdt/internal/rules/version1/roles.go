@@ -47,7 +47,7 @@ func grants(c *commit.Commit, n int, role commit.Role, ops *commit.Ops) []grant 
 func (r *Rules) roleAt(author commit.Author, version []int) commit.Role {
 	var valid []grant
 	for _, g := range r.grants[author] {
-		if r.history.Graph.Contains(version, g.commit) && (g.role < commit.Write || !r.IsVoid(version, g.commit)) {
+		if r.history.Graph.Contains(version, g.commit) && (g.role < commit.Write || !r.isRevoked(version, g.commit)) {
 			valid = append(valid, g)
 		}
 	}
@@ -98,20 +98,30 @@ func (r *Rules) Members() map[commit.Author]commit.Role {
 	return members
 }
 
-// Changes returns the removals.
+// Changes returns the removals, repeats and cuts.
 func (r *Rules) Changes() (commits []int) {
 	for _, removal := range r.removed {
 		commits = append(commits, removal.commit)
 	}
+	for _, v := range r.verdicts {
+		commits = append(commits, v.commit)
+	}
+	slices.Sort(commits)
 	return commits
 }
 
-func (r *Rules) ChangeCount() int { return len(r.removed) }
+func (r *Rules) ChangeCount() int { return len(r.removed) + len(r.verdicts) }
 
 func (r *Rules) Voids() bool { return len(r.removed) > 0 }
 
-// Void lists the commits of a version that are concurrent with their author's removal in that version.
-func (r *Rules) Void(version []int) []int {
+func (r *Rules) Void(version []int) []int { return r.withoutRepeated(version, r.revoked(version)) }
+
+func (r *Rules) IsVoid(version []int, c int) bool {
+	return r.isRevoked(version, c) && len(r.withoutRepeated(version, []int{c})) > 0
+}
+
+// revoked lists the commits of a version that are concurrent with their author's removal in that version.
+func (r *Rules) revoked(version []int) []int {
 	g := &r.history.Graph
 	var void []int
 	for _, removal := range r.removed {
@@ -130,7 +140,7 @@ func (r *Rules) Void(version []int) []int {
 	return slices.Compact(void)
 }
 
-func (r *Rules) IsVoid(version []int, c int) bool {
+func (r *Rules) isRevoked(version []int, c int) bool {
 	g := &r.history.Graph
 	author := r.history.AuthorOf(c)
 	return slices.ContainsFunc(r.removed, func(removal grant) bool {
@@ -140,5 +150,6 @@ func (r *Rules) IsVoid(version []int, c int) bool {
 }
 
 func (r *Rules) VoidGiven(n int) []int {
-	return slices.DeleteFunc(r.Void(r.Tips()), func(c int) bool { return !r.IsVoid([]int{n}, c) })
+	version := []int{n}
+	return r.withoutRepeated(version, slices.DeleteFunc(r.revoked(r.Tips()), func(c int) bool { return !r.isRevoked(version, c) }))
 }

@@ -1,12 +1,13 @@
 // Package version1 has the rules of documents of version 1. A reader who works on private documents can skip it.
 //
 // Such a document is not encrypted. Its roles are operations within edits, which count if a manager has made them.
-// Removing a member voids that member's commits that the remover had not seen. A horizon takes effect once a commit
-// witnesses it, and then excludes all commits that are concurrent with it: see package horizon.
+// Removing a member voids that member's commits that the remover had not seen, and the writers that had accepted them
+// repeat the edits (repeat.go). A horizon takes effect once a commit witnesses it, and then excludes all commits that are
+// concurrent with it: see package horizon.
 //
 // Read roles.go first, and then admit.go. horizons.go and base.go serve compaction.
 //
-// Invariant: a void commit never becomes valid again.
+// Invariant: a void commit never becomes valid again. A repeat gives only its edits their effect, and never its grants.
 package version1
 
 import (
@@ -24,6 +25,8 @@ type Rules struct {
 	grants   map[commit.Author][]grant
 	roles    map[commit.Author]commit.Role // a cache of the present roles of authors with grants
 	removed  []grant                       // those after which the author may not write
+	verdicts []verdict                     // ascending
+	ledger   *rules.Ledger
 	horizons *horizon.Tracker
 	base     *Base // the state that commit 0 stands for after compaction, or nil
 }
@@ -36,6 +39,7 @@ func New(h *history.History, replica *rules.Replica) *Rules {
 		grants:  make(map[commit.Author][]grant),
 		roles:   make(map[commit.Author]commit.Role),
 	}
+	r.ledger = rules.NewLedger(r)
 	r.horizons = horizon.NewTracker(r, horizon.None)
 	return r
 }

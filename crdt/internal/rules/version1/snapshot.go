@@ -1,8 +1,10 @@
 package version1
 
 import (
+	"math"
 	"slices"
 
+	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
 	"github.com/p2pnode/p2pnode/crdt/internal/horizon"
@@ -20,8 +22,18 @@ import (
 //	undos     see history.Writer
 const Magic = "crdt\x02"
 
+// MagicWithRepeats takes its place if the history has a repeat or a cut, which a base never has. One more section then
+// follows the grants:
+//
+//	verdicts  how many; of each: commits since the one before it, code, generation, 32 bytes
+const MagicWithRepeats = "crdt\x05"
+
 func (r *Rules) Write(w *history.Writer) {
-	w.Begin(Magic)
+	if len(r.verdicts) == 0 {
+		w.Begin(Magic)
+	} else {
+		w.Begin(MagicWithRepeats)
+	}
 	switch b := r.base; {
 	case b == nil:
 		w.Data = append(w.Data, 0, 0)
@@ -33,6 +45,7 @@ func (r *Rules) Write(w *history.Writer) {
 	}
 	w.Commits()
 	r.writeGrants(w)
+	r.writeVerdicts(w)
 	r.writeHorizons(w)
 	w.Undos()
 }
@@ -53,6 +66,28 @@ func (r *Rules) writeGrants(w *history.Writer) {
 		w.Uint(g.index + 1)
 		w.Data = append(append(w.Data, byte(g.role)), g.author[:]...)
 		last = g.commit
+	}
+}
+
+func (r *Rules) writeVerdicts(w *history.Writer) {
+	if len(r.verdicts) == 0 {
+		return
+	}
+	list := slices.SortedFunc(slices.Values(r.verdicts), func(a, b verdict) int { return int(w.Number[a.commit] - w.Number[b.commit]) })
+	w.Uint(len(list))
+	last := 0
+	for _, v := range list {
+		at := int(w.Number[v.commit])
+		w.Uint(at - last)
+		w.Uint(int(v.code))
+		w.Uint(int(v.from))
+		w.Data = append(w.Data, v.subject[:]...)
+		last = at
+
+		// The writer's graph must have the same critical commits as the document's, under its own numbers.
+		if first := int(w.Number[r.reachOf(v).First]); first < at {
+			w.Graph.Unsettle(causal.Span{First: first, End: at})
+		}
 	}
 }
 
@@ -83,6 +118,9 @@ func Read(in *history.Reader, replica *rules.Replica, embedded rules.Base, snaps
 		in.Commits(r.base.outset)
 	}
 	r.readGrants(in)
+	if history.MagicOf(snapshot) == MagicWithRepeats {
+		r.readVerdicts(in)
+	}
 	r.readHorizons(in)
 	in.Undos()
 	return r
@@ -124,6 +162,23 @@ func (r *Rules) readGrants(in *history.Reader) {
 		}
 		g.role, g.author = commit.Role(role), commit.Author(author)
 		r.grant(g)
+	}
+}
+
+func (r *Rules) readVerdicts(in *history.Reader) {
+	at := 0
+	for range in.Count(3 + len(commit.ID{})) {
+		before := at
+		at = in.After(at)
+		v := verdict{commit: at, code: commit.Code(in.UpTo(int(commit.OpCut))), from: uint32(in.UpTo(math.MaxInt32))}
+		copy(v.subject[:], in.Bytes(len(v.subject)))
+		if at == before || v.code < commit.OpRepeat {
+			in.Fail("repeat or cut in commit %d", at)
+		}
+		if in.Err() != nil {
+			return
+		}
+		r.addVerdict(v)
 	}
 }
 

@@ -75,7 +75,7 @@ func (p *Rules) addJudging(received history.Received, parents []int, control *co
 	// Only an amendment, a repeat or a cancelled horizon can change which earlier commits have an effect, so only then is
 	// the list taken for a comparison.
 	var voidBefore []int
-	repeats := control.Repeat != nil || p.awaited[received.ID]
+	repeats := control.Repeat != nil || p.ledger.Awaits(received.ID)
 	judges := len(parents) > 0 && (control.Amendment != nil || repeats || parents[0] < p.Floor()) // the last cancels a horizon
 	if judges {
 		voidBefore = p.Void(h.Graph.Heads())

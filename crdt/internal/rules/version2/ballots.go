@@ -124,8 +124,8 @@ func (p *Rules) openBallot(at int, m motion) *ballot {
 			p.judgeAmendment(z, i)
 		}
 	}
-	for _, r := range p.repeats {
-		if !p.history.Graph.Contains([]int{at}, r.commit) {
+	for _, r := range p.ledger.Repeats() {
+		if !p.history.Graph.Contains([]int{at}, r.Commit) {
 			p.judgeRepeat(z, r)
 		}
 	}

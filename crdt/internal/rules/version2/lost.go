@@ -126,9 +126,9 @@ func (p *Rules) LostEdits(of rules.Loss, read rules.Reading) (lost []int, _ erro
 	// author had seen it.
 	for _, r := range p.recoveries(of) {
 		voidAnyway := p.voidIn(p.view(r.unaware))
-		for _, n := range p.unrepeated(h.Graph.Heads()) {
-			isLost := r.hasVoided(h, n) && p.isEdit(n) && !history.Has(voidAnyway, n)
-			if isLost && !h.Graph.Contains([]int{n}, r.commit) && !p.isCut(p.now(), n) && !p.isFinal(n) {
+		for _, n := range p.Unrepeated(h.Graph.Heads()) {
+			isLost := r.hasVoided(h, n) && p.IsEdit(n) && !history.Has(voidAnyway, n)
+			if isLost && !h.Graph.Contains([]int{n}, r.commit) && !(standing{p, p.now()}).IsCut(n) && !p.isFinal(n) {
 				lost = append(lost, n)
 			}
 		}

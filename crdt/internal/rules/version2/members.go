@@ -77,14 +77,14 @@ func (p *Rules) Changes() (commits []int) {
 	for _, a := range p.amendments {
 		commits = append(commits, a.commit)
 	}
-	for _, r := range p.repeats {
-		commits = append(commits, r.commit)
+	for _, r := range p.ledger.Repeats() {
+		commits = append(commits, r.Commit)
 	}
 	slices.Sort(commits)
 	return commits
 }
 
-func (p *Rules) ChangeCount() int { return len(p.amendments) + len(p.repeats) }
+func (p *Rules) ChangeCount() int { return len(p.amendments) + len(p.ledger.Repeats()) }
 
 // RemovalProof returns the amendments that show a former member its removal, parents first: its grants, the revocations
 // that end them, and their ancestors. They reveal nothing that follows the removal. The result is nil for a member, and

@@ -10,62 +10,53 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 )
 
-// A repeat names void edits instead of copying them. They take effect in their own places, so rival repeats count once,
-// and no edit among the originals, later grant or later cut needs a correction.
-//
-// A locked repeat does not count, nor does a locked name. Otherwise the state would differ from the version on which the
-// next edit is made, and one commit under a secret key could stop all editing.
-
-// repeat places a commit.Repeat in the graph.
-type repeat struct {
-	commit int
-	block  block.Block
-	last   []commit.ID // they may not have arrived
-	except []int
-}
-
-// cover is one name of a repeat that counts.
-type cover struct {
-	repeat int // its index
-	last   int
-}
+// rules.Ledger has the rules of repeats. This file adds those of keepers, cuts and horizons.
 
 // remainder caches the void commits of a view that some covers leave without effect.
 type remainder struct {
-	covers []cover
+	covers []rules.Cover
 	of     int // so many void commits
 	void   []int
 }
 
-func (p *Rules) HasRepeats() bool { return len(p.repeats) > 0 }
+func (p *Rules) Ledger() *rules.Ledger { return p.ledger }
 
-func (p *Rules) IsRepeated(n int) bool {
-	return p.HasRepeats() && history.Has(p.voidIn(p.now()), n) && p.isEdit(n) && !p.IsVoid(p.history.Graph.Heads(), n)
+func (p *Rules) Departures(device commit.Author) []commit.ID { return p.now().Departures(device) }
+
+func (p *Rules) IsEdit(n int) bool { return p.epochOf(n) != commit.Digest{} }
+
+// standing implements rules.Standing.
+type standing struct {
+	rules *Rules
+	view  *view
 }
 
-func (p *Rules) Repeaters(of commit.Author) []commit.Author {
-	h := p.history
-	roles := make(map[commit.Author]commit.Role)
-	for _, c := range p.coversIn(p.now(), h.Graph.Heads()) {
-		if by := h.AuthorOf(p.repeats[c.repeat].commit); h.AuthorOf(c.last) == of {
-			roles[by] = p.Role(by)
-		}
-	}
-	return rules.SortedAuthors(roles)
-}
+func (p *Rules) StandingAt(version []int) rules.Standing { return standing{p, p.viewAt(version)} }
 
-func (p *Rules) isEdit(n int) bool { return p.epochOf(n) != commit.Digest{} }
-
-// mayRepeat reports whether a device is a writer or a keeper.
-func (v *view) mayRepeat(device commit.Author) bool {
-	m, _ := v.Member(device)
+// MayRepeat reports whether a device is a writer or a keeper.
+func (s standing) MayRepeat(device commit.Author) bool {
+	m, _ := s.view.Member(device)
 	return m.Role >= commit.Write || m.Keeper
+}
+
+func (s standing) IsRevoked(n int) bool { return history.Has(s.rules.voidIn(s.view), n) }
+
+func (s standing) Counts(n int) bool {
+	p := s.rules
+	return !s.IsRevoked(n) || s.view.Vouches(p.history.AuthorOf(n), p.amendmentsIn([]int{n}), p.inCut(n))
+}
+
+func (s standing) IsCut(n int) bool {
+	if s.view.cutsOnly == nil {
+		s.view.cutsOnly = s.view.CutsOnly()
+	}
+	return !s.view.cutsOnly.Keeps(s.rules.history.AuthorOf(n), s.rules.inCut(n))
 }
 
 // checkRepeat checks a repeat against the membership as of its parents. Its names are not checked, since a compacted
 // replica could not do so.
 func (p *Rules) checkRepeat(author commit.Author, x *commit.Repeat, parents []int) error {
-	if !p.viewAt(parents).mayRepeat(author) {
+	if !p.StandingAt(parents).MayRepeat(author) {
 		return fmt.Errorf("author %s repeats edits, but is neither a writer nor a keeper: %w", author, rules.ErrRole)
 	}
 	if p.base == nil || p.liesBetween(x.Last, 0, parents) {
@@ -91,109 +82,48 @@ func (p *Rules) addRepeat(n int, b block.Block, x *commit.Repeat) {
 	h := p.history
 	parents := h.Graph.Parents(nil, n)
 	isForeign := func(c int) bool { return !h.Graph.Contains(parents, c) }
-	r := repeat{commit: n, block: b, last: x.Last, except: slices.DeleteFunc(h.Known(x.Except), isForeign)}
-	for _, id := range x.Last {
-		if !h.Has(id) {
-			p.awaited[id] = true
-		}
-	}
+	r := rules.Repeat{Commit: n, Block: b, Last: x.Last, Except: slices.DeleteFunc(h.Known(x.Except), isForeign)}
 
 	// It changes the effect of its own ancestors, as a new grant does. A name that is no ancestor is concurrent with the
 	// revocation, so no commit in between is critical.
 	named := slices.DeleteFunc(h.Known(x.Last), isForeign)
 	for _, c := range p.voidIn(p.viewAt(parents)) {
-		if slices.ContainsFunc(named, func(last int) bool { return p.standsFor(last, c) }) {
+		if slices.ContainsFunc(named, func(last int) bool { return p.ledger.StandsFor(last, c) }) {
 			p.unsettleFrom(c, n)
 			break
 		}
 	}
 
-	p.repeats = append(p.repeats, r)
+	p.ledger.Add(r)
 	for _, z := range p.ballots {
 		p.judgeRepeat(z, r)
 	}
 }
 
 // judgeRepeat breaks a horizon that is not agreed yet, if a repeat may give an edit before it an effect.
-func (p *Rules) judgeRepeat(z *ballot, r repeat) {
-	version := []int{r.commit}
-	if !z.AgreedIn(&p.history.Graph, version) && !p.liesBetween(r.last, z.At, version) {
-		z.Break(r.commit)
+func (p *Rules) judgeRepeat(z *ballot, r rules.Repeat) {
+	version := []int{r.Commit}
+	if !z.AgreedIn(&p.history.Graph, version) && !p.liesBetween(r.Last, z.At, version) {
+		z.Break(r.Commit)
 	}
 }
 
-// standsFor reports whether commit n is last, or an ancestor of it by the same author.
-func (p *Rules) standsFor(last, n int) bool {
-	h := p.history
-	return h.AuthorNumber(last) == h.AuthorNumber(n) && h.Graph.Contains([]int{last}, n)
-}
-
-// unrepeated is voidIn for the view of a version, without the commits that this version repeats.
-func (p *Rules) unrepeated(version []int) []int {
+// Unrepeated is voidIn for the view of a version, without the commits that this version repeats.
+func (p *Rules) Unrepeated(version []int) []int {
 	v := p.viewAt(version)
 	void := p.voidIn(v)
-	if len(p.repeats) == 0 || len(void) == 0 {
+	if len(p.ledger.Repeats()) == 0 || len(void) == 0 {
 		return void
 	}
 
-	covers := p.coversIn(v, version)
+	s := standing{p, v}
+	covers := p.ledger.Covers(s, version)
 	if v.left.of == len(void) && slices.Equal(v.left.covers, covers) {
 		return v.left.void
 	}
-	isRepeated := func(n int) bool {
-		has := func(c cover) bool {
-			return p.standsFor(c.last, n) && !p.history.Graph.Contains(p.repeats[c.repeat].except, n)
-		}
-		return slices.ContainsFunc(covers, has) && !p.isCut(v, n)
-	}
+	isRepeated := func(n int) bool { return p.ledger.Restores(s, covers, n) }
 	v.left = remainder{covers: covers, of: len(void), void: slices.DeleteFunc(slices.Clone(void), isRepeated)}
 	return v.left.void
-}
-
-// coversIn returns the names that count in a version, whose view is v.
-func (p *Rules) coversIn(v *view, version []int) (covers []cover) {
-	h := p.history
-	isShown := func(n int) bool { return !p.IsLocked(n) && h.Graph.Contains(version, n) }
-	for i, r := range p.repeats {
-		if !isShown(r.commit) || !p.counts(v, r) {
-			continue
-		}
-		for _, id := range r.last {
-			if last, ok := h.Number(id); ok && isShown(last) && h.AuthorNumber(last) != h.AuthorNumber(r.commit) {
-				covers = append(covers, cover{repeat: i, last: last})
-			}
-		}
-	}
-	return covers
-}
-
-// counts reports whether the author of a repeat had the right to make it.
-func (p *Rules) counts(v *view, r repeat) bool {
-	if !history.Has(p.voidIn(v), r.commit) {
-		return true
-	}
-	return v.Vouches(p.history.AuthorOf(r.commit), p.amendmentsIn([]int{r.commit}), p.inCut(r.commit))
-}
-
-// isCut reports whether a void commit was discarded on purpose.
-func (p *Rules) isCut(v *view, n int) bool {
-	if v.cutsOnly == nil {
-		v.cutsOnly = v.CutsOnly()
-	}
-	return !v.cutsOnly.Keeps(p.history.AuthorOf(n), p.inCut(n))
-}
-
-// Accepted includes the edits that are locked, so a keeper gets any at all.
-func (p *Rules) Accepted(before []int) []int {
-	h, me := p.history, p.replica.Author
-	if !p.Voids() || !p.now().mayRepeat(me) || !p.viewAt(before).mayRepeat(me) {
-		return nil
-	}
-	voidBefore := p.Void(before)
-	return slices.DeleteFunc(slices.Clone(p.unrepeated(h.Graph.Heads())), func(n int) bool {
-		hadEffect := p.isEdit(n) && !history.Has(voidBefore, n) && h.Graph.Contains(before, n)
-		return !hadEffect || h.AuthorOf(n) == me || p.isCut(p.now(), n)
-	})
 }
 
 func (p *Rules) DraftRepeats(edits []int, read rules.Reading) (drafts []*commit.Control, _ error) {
@@ -206,15 +136,7 @@ func (p *Rules) DraftRepeats(edits []int, read rules.Reading) (drafts []*commit.
 		return nil, err
 	}
 
-	// A locked name does not count yet, so the last edit that can be read is named too.
-	var latest []int
-	for _, n := range slices.Backward(edits) {
-		isNamed := func(last int) bool { return p.IsLocked(last) == p.IsLocked(n) && p.standsFor(last, n) }
-		if !slices.ContainsFunc(latest, isNamed) && !h.Graph.Contains(copied, n) {
-			latest = append(latest, n)
-		}
-	}
-
+	latest := p.ledger.Names(slices.DeleteFunc(slices.Clone(edits), func(n int) bool { return h.Graph.Contains(copied, n) }))
 	except := h.Named(h.ByID(copied))
 	for last := range slices.Chunk(h.Named(h.ByID(latest)), commit.RepeatNamesMax) {
 		drafts = append(drafts, &commit.Control{Repeat: &commit.Repeat{Last: last, Except: except}})

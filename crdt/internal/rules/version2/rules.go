@@ -41,8 +41,7 @@ type Rules struct {
 	unsettled  []causal.Span // see unsettle
 	originals  map[int][]int // caches originalsOf
 
-	repeats []repeat
-	awaited map[commit.ID]bool // the commits that a repeat has named before they arrived
+	ledger *rules.Ledger
 
 	keyCommits []keyCommit
 	epochs     map[commit.Digest][]int // the commits that declare each
@@ -78,16 +77,17 @@ type keyCommit struct {
 
 // New returns the rules of a history that has no commits yet.
 func New(h *history.History, replica *rules.Replica) *Rules {
-	return &Rules{
+	p := &Rules{
 		history:   h,
 		replica:   replica,
 		granted:   make(map[commit.Author]bool),
 		views:     make(map[authority.Set]*view),
 		originals: make(map[int][]int),
-		awaited:   make(map[commit.ID]bool),
 		epochs:    make(map[commit.Digest][]int),
 		lacks:     make(map[commit.Digest]bool),
 	}
+	p.ledger = rules.NewLedger(p)
+	return p
 }
 
 func (p *Rules) Version() int { return 2 }

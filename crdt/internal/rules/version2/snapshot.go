@@ -59,8 +59,8 @@ func (p *Rules) writeControl(w *history.Writer) {
 	for i, a := range p.amendments {
 		controls = append(controls, keyCommit{commit: a.commit, block: p.roster.Entry(i).Block})
 	}
-	for _, r := range p.repeats {
-		controls = append(controls, keyCommit{commit: r.commit, block: r.block})
+	for _, r := range p.ledger.Repeats() {
+		controls = append(controls, keyCommit{commit: r.Commit, block: r.Block})
 	}
 	if p.base != nil {
 		controls = slices.DeleteFunc(controls, func(c keyCommit) bool { return c.commit == 0 })

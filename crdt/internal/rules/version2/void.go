@@ -11,7 +11,7 @@ import (
 func (p *Rules) Voids() bool { return p.now().Revokes() }
 
 // Void returns the commits of a version that have no effect in it, ascending.
-func (p *Rules) Void(version []int) []int { return p.within(version, p.unrepeated(version)) }
+func (p *Rules) Void(version []int) []int { return p.within(version, p.Unrepeated(version)) }
 
 // within returns those of some void commits that a version has, and those that its horizons keep void.
 func (p *Rules) within(version, void []int) []int {
@@ -23,13 +23,13 @@ func (p *Rules) within(version, void []int) []int {
 }
 
 func (p *Rules) IsVoid(version []int, n int) bool {
-	void := p.unrepeated(version)
+	void := p.Unrepeated(version)
 	return history.Has(void, n) || slices.Contains(p.frozen(version, void), n)
 }
 
 func (p *Rules) VoidGiven(n int) []int {
 	version := []int{n}
-	void := p.unrepeated(version)
+	void := p.Unrepeated(version)
 	return slices.Sorted(slices.Values(slices.Concat(void, p.frozen(version, void))))
 }
 

@@ -214,7 +214,7 @@ func (c *Change) run(op Operation, hooks Hooks, n attempt) (err error) {
 	if len(c.Report.Applied) > 0 || c.replaced {
 		c.unrepeated = hooks.Complete(c)
 	}
-	if s.Core.AmendmentCount() != amendments || c.replaced {
+	if s.Core.AmendmentCount() != amendments || len(c.Report.Void)+len(c.Report.Outside) > 0 || c.replaced {
 		c.unrepeated = errors.Join(c.unrepeated, c.repeatAccepted())
 	}
 	c.lockedChanged = s.Core.Locked() != locked

@@ -111,7 +111,7 @@ func revokeFlags(flags *pflag.FlagSet, o *control.RevokeOptions) {
 
 func docRevokeCommand(a *app) *cobra.Command {
 	var o control.RevokeOptions
-	cmd := a.docAt(env.Writes(), "revoke NAME MEMBER", "Remove a person from a private document, and replace its key", cobra.ExactArgs(2),
+	cmd := a.docAt(env.Writes(), "revoke NAME MEMBER", "Remove a person from a document, and replace a private one's key", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			r, err := b.Revoke(cmd.Context(), args[0], args[1], o)
 			if err != nil {
@@ -130,7 +130,8 @@ func docRevokeCommand(a *app) *cobra.Command {
 		"\"p2pnode doc ls\" tells of such late work. The command first fetches what online readers and the person have.\n" +
 		"It fetches their attachments for up to 30 seconds, and names those that are still missing.\n" +
 		"It prints a line for each removed device, and for each member whom one of them had invited. Those\n" +
-		"members stay. --cut discards the edits and invitations after a commit, also of a member removed before."
+		"members stay. --cut discards the edits and invitations after a commit, also of a member removed before.\n\n" +
+		"In a public document the command only takes the member's role, and --cut discards only late work."
 	revokeFlags(cmd.Flags(), &o)
 	return cmd
 }
