@@ -47,6 +47,7 @@ type story struct {
 	horizons []horizon
 	lastEdit commit.ID
 	givenUp  givenUp
+	isSlow   [4]bool // by person: the line takes seconds for a note
 	life
 	trace []string
 }
@@ -77,7 +78,7 @@ type roleChange struct {
 	commit     commit.ID
 	target     int
 	concurrent bool    // with another of the same target
-	promised   []*note // that the remover had, or an online device that repeats nothing and was not given up
+	promised   []*note // that the remover had, or an online device that repeats nothing and has not used up its time
 }
 
 // givenUp is a log that notes the documents of which a removal has not fetched an online device's version.
@@ -236,6 +237,7 @@ func (s *story) slowDown(who int) {
 	line := choose(s, fabric.Line{Down: 24_000}, fabric.Line{Down: 24_000, Up: 24_000}, fabric.Line{Down: 2_000_000})
 	s.log("%d has %d bit/s down, %d up", who, line.Down, line.Up)
 	s.people[who].nic.SetLine(line)
+	s.isSlow[who] = line.Down == 24_000
 }
 
 func (s *story) restart(who int) {
@@ -432,6 +434,7 @@ func (s *story) revoke(by, target int) {
 	s.log("%d gives %d the role %s", by, target, role)
 
 	s.givenUp.docs.Clear()
+	began := time.Now()
 	var err error
 	x.commit, err = index.SetRole(s.ctx, s.people[target].Author(), role)
 	if x.commit == (commit.ID{}) {
@@ -444,8 +447,11 @@ func (s *story) revoke(by, target int) {
 		if holder != target && s.role(by, holder) == commit.None && s.hasConcurrentChanges(holder) {
 			continue
 		}
+
+		// Only a slow line can use up the wait, and the target has two minutes.
+		mayRunOut := holder != by && (s.isSlow[by] || s.isSlow[holder]) && (holder != target || time.Since(began) >= 2*time.Minute)
 		for _, n := range notes {
-			if _, isLogged := s.givenUp.docs.Load(n.page); !slices.Contains(x.promised, n) && (holder == by || !isLogged) {
+			if _, isLogged := s.givenUp.docs.Load(n.page); !slices.Contains(x.promised, n) && !(isLogged && mayRunOut) {
 				x.promised = append(x.promised, n)
 			}
 		}

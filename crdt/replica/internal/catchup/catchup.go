@@ -54,8 +54,8 @@ type Member interface {
 
 // Connection is the way to a Member.
 type Connection interface {
-	// Dial tries to restore it if it is lost.
-	Dial(context.Context)
+	// Dial tries to restore it if it is lost, and reports whether it has made a new one.
+	Dial(context.Context) (restored bool)
 	// KeepAlive keeps the member from closing it, until the context ends.
 	KeepAlive(context.Context)
 }
@@ -199,9 +199,15 @@ func (c *CatchUp) drain(ctx context.Context, s *source, limit time.Duration) tim
 		}
 
 		waiting, stop := context.WithDeadline(ctx, end)
-		s.Dial(waiting)
+		restored := s.Dial(waiting)
 		s.givenUp = !backoff.Sleep(waiting, retry.Pause(n))
 		stop()
+
+		// Behind a full line a member takes each connection for dead, and yet answers the next dial. Only a leaving one gets
+		// more time for that, since its limit is short.
+		if restored && s.Leaves() {
+			end = time.Time{}
+		}
 	}
 	return time.Since(began)
 }

@@ -150,12 +150,14 @@ func (m *reporter) isConnected() bool {
 	return m.of.spaces.station.Online() && redial.Connected(m.of.spaces.station.Host, m.peer)
 }
 
-func (m *reporter) Dial(ctx context.Context) {
+func (m *reporter) Dial(ctx context.Context) (restored bool) {
 	if !m.of.spaces.station.Online() {
-		return
+		return false
 	}
+	wasLost := !m.isConnected()
 	err := m.of.spaces.mesh.Search(ctx, m.device, peer.AddrInfo{ID: m.peer})
 	m.relayed = errors.Is(err, dialerr.ErrNoHole) // the connection shows any other outcome
+	return wasLost && m.isConnected()
 }
 
 func (m *reporter) KeepAlive(ctx context.Context) { m.of.spaces.mesh.KeepAlive(ctx, m.device) }
