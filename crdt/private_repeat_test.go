@@ -361,13 +361,13 @@ func TestRepeatNamesALockedEdit(t *testing.T) {
 	cem.hasText("late")
 }
 
-// Whether the repeat comes before the votes or after them, all replicas agree, and can compact afterwards.
+// Whether the repeat comes before the votes or after them, all replicas show the edit, and can compact afterwards.
 func TestRepeatMeetsAHorizon(t *testing.T) {
 	for _, byKeeper := range []bool{false, true} {
 		ann, bob, cem, reader, keeper := newStaff(t)
 		holder, want := cem, "late."
-		if byKeeper { // it has no vote, and is away until the horizon is final
-			holder, want = keeper, "."
+		if byKeeper { // it has no vote, and is away until the horizon is in effect
+			holder = keeper
 		}
 		bob.jot("late")
 		reader.hear(bob)

@@ -62,7 +62,7 @@ func (p *Rules) checkRepeat(author commit.Author, x *commit.Repeat, parents []in
 	if p.base == nil || p.liesBetween(x.Last, 0, parents) {
 		return nil
 	}
-	if z := p.baseBallot(); z == nil || !z.AgreedIn(&p.history.Graph, parents) {
+	if z := p.baseBallot(); z == nil || !p.yieldsTo(z, author, parents) {
 		return fmt.Errorf("it may repeat compacted edits: %w", history.ErrBeforeHorizon)
 	}
 	return nil
@@ -100,12 +100,18 @@ func (p *Rules) addRepeat(n int, b block.Block, x *commit.Repeat) {
 	}
 }
 
-// judgeRepeat breaks a horizon that is not agreed yet, if a repeat may give an edit before it an effect.
+// judgeRepeat breaks a horizon if a repeat may give an edit before it an effect.
 func (p *Rules) judgeRepeat(z *ballot, r rules.Repeat) {
 	version := []int{r.Commit}
-	if !z.AgreedIn(&p.history.Graph, version) && !p.liesBetween(r.Last, z.At, version) {
+	if !p.yieldsTo(z, p.history.AuthorOf(r.Commit), version) && !p.liesBetween(r.Last, z.At, version) {
 		z.Break(r.Commit)
 	}
+}
+
+// yieldsTo reports whether a horizon is final for a repeat on some version. For a keeper's it never is: a keeper has no
+// vote, so the writers may have agreed while it was away with an edit that it had confirmed.
+func (p *Rules) yieldsTo(z *ballot, author commit.Author, version []int) bool {
+	return p.roleAt(author, version) >= commit.Write && z.AgreedIn(&p.history.Graph, version)
 }
 
 // Unrepeated is voidIn for the view of a version, without the commits that this version repeats.
