@@ -185,7 +185,7 @@ func (d *Doc) noteEntries(sp *space, c *stored.Change) {
 	if touched.All || len(touched.Trash) > 0 {
 		notify.Send(d.spaces.expire)
 	}
-	if touched.All || touched.Kept {
+	if touched.All {
 		d.spaces.revisitAll(sp)
 	} else {
 		d.spaces.revisit(sp, slices.Concat(touched.Docs, touched.Trash)...)
