@@ -20,7 +20,7 @@ func runPrivateGuide(t *testing.T, bin string) {
 
 	said, err := runScript(newShell(t, bin), script+"wait\n") // for the daemons that it has stopped
 	// Carol reads the same before and after her removal. The phone and the new machine see the surprise.
-	want := `(?s)(\{"days":3,"title":"Trip"\}.*){2}"surprise":"cake".*Seat 12A.*applied 0 edits.*"hotel":"booked","surprise":"cake"`
+	want := `(?s)(\{"days":3,"title":"Trip"\}.*){2}"surprise":"cake".*Seat 12A.*this device now owns.*"hotel":"booked","surprise":"cake"`
 	if err != nil || !regexp.MustCompile(want).MatchString(said) {
 		t.Errorf("error: %v; want %s in the output:\n%s", err, want, said)
 	}
