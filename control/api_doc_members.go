@@ -118,7 +118,7 @@ func (c *Client) SetRole(ctx context.Context, doc, member, role string) (Edited,
 	return post[Edited](ctx, c, "doc/role", url.Values{"doc": {doc}, "member": {member}, "role": {role}})
 }
 
-// Revoke removes a person from a private document, and replaces its key. member is as in SetRole.
+// Revoke removes a person from a document, and replaces the key of a private one. member is as in SetRole.
 func (c *Client) Revoke(ctx context.Context, doc, member string, o RevokeOptions) (Removal, error) {
 	return post[Removal](ctx, c, "doc/revoke", o.query(doc, member))
 }
