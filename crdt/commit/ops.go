@@ -67,11 +67,13 @@ const (
 	OpHorizon             // no object; Data: a commit's ID, the document's digest at it, and their signature (SignBase)
 	OpRevert              // no operands; takes away the effect on a Text or List of the commits that OpUndo names: see Commit.Extended
 	OpReplace             // Pos, Data: Count concatenated values, which take the places of a List's: see Commit.Extended
+	OpRepeat              // no object; Data: the last edit that a public document's writer repeats; Count: the lowest generation of those
+	OpCut                 // no object; Data: an author; Count: the generation from which its void edits are not repeated
 	codes                 // at most codesMax
 )
 
 // IsExtended reports whether only an extended commit may hold the operation.
-func (c Code) IsExtended() bool { return c == OpRevert || c == OpReplace }
+func (c Code) IsExtended() bool { return c >= OpRevert }
 
 // MakesElements reports whether the operation's Data holds new elements of a Text or List.
 func (c Code) MakesElements() bool { return c == OpInsert || c == OpReplace }
@@ -99,6 +101,7 @@ type Op struct {
 //	          add: delta; in a set: length, data
 //	          set, remove: length, data
 //	          role: role, 32 bytes
+//	          repeat, cut: generation, 32 bytes
 //	          undo, from: 32 bytes
 //	          horizon: 128 bytes
 //	          make, clear, revert: nothing
@@ -139,7 +142,7 @@ func (o *Ops) Edits() bool {
 // CheckFormat returns an error if the operations need another format than their commit has.
 func (o *Ops) CheckFormat(c *Commit) error {
 	if o.extended && !c.Extended {
-		return fmt.Errorf("parse operations: a revert or replacement in a commit of an earlier format: %w", ErrMalformed)
+		return fmt.Errorf("parse operations: a revert, replacement, repeat or cut in a commit of an earlier format: %w", ErrMalformed)
 	}
 	return nil
 }
@@ -276,6 +279,9 @@ func (r *reader) op() Op {
 		op.Data = r.Bytes(len(ID{}))
 	case OpHorizon:
 		op.Data = r.Bytes(HorizonSize)
+	case OpRepeat, OpCut:
+		op.Count = r.UpTo(math.MaxInt32)
+		op.Data = r.Bytes(len(ID{}))
 	}
 	return op
 }
@@ -335,7 +341,7 @@ func (r *reader) cutValue(data []byte) (value, rest []byte) {
 // fits reports whether the operation applies to objects of this kind. An object of -1 is the document.
 func (c Code) fits(kind Kind, object int) bool {
 	switch c {
-	case OpRole, OpUndo, OpFrom, OpHorizon:
+	case OpRole, OpUndo, OpFrom, OpHorizon, OpRepeat, OpCut:
 		return object < 0
 	case OpMake, OpClear:
 		return object >= 0

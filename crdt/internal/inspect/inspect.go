@@ -8,6 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 )
 
 // Doc is a *crdt.Doc, which embeds a Handle.
@@ -46,4 +47,9 @@ func Void(doc Doc) []commit.ID {
 }
 
 // HasRepeats reports whether any commit since the last compaction repeats void edits.
-func HasRepeats(d Doc) bool { return d.inner().Rules.HasRepeats() }
+func HasRepeats(d Doc) bool { return len(d.inner().Rules.Ledger().Repeats()) > 0 }
+
+// LostRemovals returns the removals and demotions by some lost devices that a recovery has voided. Any member gets them.
+func LostRemovals(d Doc, isLost func(commit.Author) bool) []rules.LostRemoval {
+	return d.inner().Rules.LostMembers(rules.Loss{Of: isLost}).Removals
+}
