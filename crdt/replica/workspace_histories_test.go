@@ -415,12 +415,23 @@ func (s *story) reachable(by, target int) map[int][]*note {
 		repeats := who != target && s.role(by, who) >= commit.Write
 		isReached := isMember && !repeats && !removed && p.Online() && s.people[by].Online()
 		for _, n := range s.notes {
-			if (who == by || isReached) && n.author == target && !n.judged && s.shows(who, n) {
+			if (who == by || isReached) && n.author == target && !n.judged && s.shows(who, n) && !s.awaitsGrant(by, n) {
 				notes[who] = append(notes[who], n)
 			}
 		}
 	}
 	return notes
+}
+
+// awaitsGrant reports whether an earlier revocation still holds in a note's page, as the remover has it. A new grant cannot
+// reach the page of a removed creator without the recovery key, so the note is void already.
+func (s *story) awaitsGrant(by int, n *note) bool {
+	d, err := s.people[by].Lookup(n.page)
+	if err != nil || !slices.ContainsFunc(s.changes, func(x *roleChange) bool { return x.target == n.author }) {
+		return false
+	}
+	role, err := d.Role(s.ctx, s.people[n.author].Author())
+	return err == nil && role < commit.Write
 }
 
 func (s *story) revoke(by, target int) {
