@@ -39,6 +39,7 @@ func docExportCommand(a *app) *cobra.Command {
 			err := a.exportDoc(cmd.Context(), b, args[0], args[1])
 			if env.IsWritten(err) {
 				a.NameMissing(cmd.Context(), b, "the export", args[0])
+				a.noteIndexOnly(cmd.Context(), b, args[0])
 			}
 			if err != nil || args[1] == "-" {
 				return err
@@ -48,6 +49,13 @@ func docExportCommand(a *app) *cobra.Command {
 	cmd.Long = "Write a document, its history and its attachments as one CAR file; - is standard output. The daemon first\n" +
 		"fetches the attachments that this node lacks. If one stays missing, it is named, and the exit code is 3."
 	return cmd
+}
+
+// noteIndexOnly tells a user who has exported a workspace that its documents are not in the file.
+func (a *app) noteIndexOnly(ctx context.Context, b *env.Backend, doc string) {
+	if d, err := b.OpenDoc(ctx, doc, "", 0); err == nil && d.Workspace {
+		a.Note("the file has only the list and the members of %s; to save its documents, use p2pnode backup or p2pnode workspace export", env.Display(doc))
+	}
 }
 
 // exportDoc writes an archive to the file called name, or for "-" to standard output.
