@@ -91,7 +91,8 @@ func (w *walker) contrasts(from Judge) (list []Contrast, ok bool) {
 			}
 			c := Contrast{N: int(w.items[i].n), Is: e == is, From: e == from, To: e == to}
 			if !c.Is {
-				if c.First, ok = w.number(e); !ok {
+				c.First, ok = w.number(e)
+				if !ok {
 					return nil, false
 				}
 			}
@@ -107,7 +108,7 @@ const nothing = -1
 // shownIn returns the first element that an item shows on one side, or nothing.
 func (w *walker) shownIn(i int32, in side) int32 {
 	it := &w.items[i]
-	if in == inPresent && !it.isShown() || in == inVersion && it.state != present {
+	if (in == inPresent && !it.isShown()) || (in == inVersion && it.state != present) {
 		return nothing
 	}
 	if s := w.slotOf(i); s != nil {

@@ -34,7 +34,7 @@ type occupant struct {
 // best returns the occupant that the slot shows on one side, or nil.
 func (s *slot) best(in side) *occupant {
 	for _, o := range slices.Backward(s.occupants) {
-		if in == inVersion && o.state == present || in == inPresent && o.gone == 0 {
+		if (in == inVersion && o.state == present) || (in == inPresent && o.gone == 0) {
 			return o
 		}
 	}

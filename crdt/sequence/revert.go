@@ -37,7 +37,7 @@ func (s *Sequence) Reverts(c int) bool { return len(s.log.revertsIn(c, c+1)) > 0
 // Restores reports whether the next Merge may insert elements that an earlier one has deleted or left out.
 func (s *Sequence) Restores() bool {
 	k := len(s.log.reverts)
-	return s.log.replaces || k > 0 && s.log.reverts[k-1].at >= s.merged
+	return s.log.replaces || (k > 0 && s.log.reverts[k-1].at >= s.merged)
 }
 
 // AppendLapsed appends the commits that have left no trace: those that are reverted, and those that only revert.

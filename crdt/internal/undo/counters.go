@@ -64,11 +64,13 @@ func (r *reverting) oldestUndoForCounters(skipped []int) int {
 	isCorrected := func(n int) bool { return hasCrossed(n) || r.doc.IsUpkeep(n) }
 
 	oldest := h.Graph.Len()
-	if isEdited, isCleared := countersIn(r.Touched); isCleared || isEdited && slices.ContainsFunc(skipped, isCorrected) {
-		for n := range h.Undos {
-			if hasCrossed(n) {
-				oldest = min(oldest, n)
-			}
+	isEdited, isCleared := countersIn(r.Touched)
+	if !isCleared && !(isEdited && slices.ContainsFunc(skipped, isCorrected)) {
+		return oldest
+	}
+	for n := range h.Undos {
+		if hasCrossed(n) {
+			oldest = min(oldest, n)
 		}
 	}
 	return oldest
