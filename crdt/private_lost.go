@@ -28,7 +28,7 @@ func (w LostWork) Empty() bool { return len(w.Edits)+len(w.Removed)+len(w.Invite
 func (d *Doc) LostWork() (LostWork, error) { return d.lostWork(rules.Loss{}) }
 
 // LostWorkOf is LostWork for some of the lost devices, without the edits and removals that were void already in an earlier
-// version. An owner calls it after Apply, with the heads from before, and completes the recovery with Amend and
+// version. An owner calls it after Apply, with the heads from before, and passes the edits to
 // [Doc.RepeatEdits].
 func (d *Doc) LostWorkOf(devices []commit.Author, before ...commit.ID) (LostWork, error) {
 	isNamed := func(device commit.Author) bool { return slices.Contains(devices, device) }

@@ -20,7 +20,7 @@ type RecoverOptions struct {
 // Recovery is the outcome of [Recover], as keys of devices.
 type Recovery struct {
 	Removed []string
-	// Unreached lists the members and keepers that did not answer. They bring the lost device's edits and removals
+	// Unreached lists the members and keepers that did not answer. They bring the lost device's edits
 	// when they return. For its other work, see [Doc.LostWork].
 	Unreached []string
 }
@@ -94,8 +94,8 @@ func (a *App) ListRecoverable(ctx context.Context, key, from string) (docs []str
 	return docs, err
 }
 
-// LostWork is the work of a lost device that stays void after its recovery: its invitations, edits whose key no writer
-// has, and what release 0.6.0 has left void.
+// LostWork is the work of a lost device that stays void after its recovery: its changes of members, edits whose key no
+// writer has, and what release 0.6.0 has left void.
 type LostWork struct {
 	Edits   int
 	Removed []string // the keys of the devices that it had removed or demoted, which have their roles back

@@ -29,7 +29,7 @@ type Unconfirmed struct {
 	Awaited  []commit.Author
 	// VoidRemovals lists the devices that this one has removed in vain, as when another manager has promoted them at the
 	// same time, and those whose removal by a lost device a recovery has voided. Their removal by a higher role ends that
-	// too, which an owner makes unasked in the second case.
+	// too, as does [Doc.Reapply] in the second case.
 	VoidRemovals []commit.Author
 }
 

@@ -28,7 +28,7 @@ type RecoverOptions struct {
 type Recovery struct {
 	// Reached counts the devices that have sent their commits first.
 	Reached int
-	// Unreached lists the members and keepers that have not. The lost device's edits and removals take effect
+	// Unreached lists the members and keepers that have not. The lost device's edits take effect
 	// when they return with them. For its other work, see [Doc.LostWork].
 	Unreached []crdt.Device
 	// Unlinked lists the lost devices that were linked to this one, and Remains the documents that still have them.

@@ -13,8 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
-// LostWork returns the work of a lost device that its recovery has voided. An owner's device applies the removals and edits
-// again when they arrive, so this is the invitations, the edits without a key, and what release 0.6.0 has left void. Only
+// LostWork returns the work of a lost device that its recovery has voided. An owner's device repeats the edits
+// when they arrive, so this is the changes of members, the edits without a key, and what release 0.6.0 has left void. Only
 // an owner gets any.
 // [Doc.Reapply] takes it over, and a repeated recovery with a cut rejects it. The index of a workspace adds the
 // edits of all its documents that are here.

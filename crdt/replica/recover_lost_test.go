@@ -47,7 +47,7 @@ func (x *loss) recoverAlone(l *lab) {
 	x.bob.SetOnline(true)
 	settle()
 	w := must.Get(x.d.LostWork(l.ctx))
-	areDevices(l.t, "void removals", w.Removed)
+	areDevices(l.t, "void removals", w.Removed, 3)
 	areDevices(l.t, "void invitations", w.Invited, 5)
 }
 
@@ -69,10 +69,14 @@ func TestRecoveryFromABackupCatchesUp(t *testing.T) {
 	})
 }
 
-func TestRecoveryCompletesItself(t *testing.T) {
+func TestReapply(t *testing.T) {
 	inLab(t, func(l *lab) {
 		x := newLoss(l, grantTo(2, commit.Write))
 		x.recoverAlone(l)
+		hasRoles(l.t, x.d, commit.None, commit.Write, commit.Write, commit.Owner, commit.None) // a thief may have removed Cem
+		refuses(l.t, "a writer", failure(x.b.Reapply(l.ctx, replica.ReapplyOptions{})), crdt.ErrRole)
+		must.Get(x.d.Reapply(l.ctx, replica.ReapplyOptions{}))
+		settle()
 		for _, d := range []*replica.Doc{x.b, x.d} {
 			hasRoles(l.t, d, commit.None, commit.Write, commit.None, commit.Owner, commit.None)
 			shows(l.t, d, "map[chapter:written title:Trip]")
@@ -80,7 +84,6 @@ func TestRecoveryCompletesItself(t *testing.T) {
 		edit(l.t, x.d, set("later", 1))
 		shows(l.t, x.cem.copyOf(x.d), "map[title:Trip]")
 
-		refuses(l.t, "a writer", failure(x.b.Reapply(l.ctx, replica.ReapplyOptions{})), crdt.ErrRole)
 		for _, n := range []byte{3, 5} {
 			must.Get(x.d.InviteCard(l.ctx, grantTo(n, 0).Card, commit.Read))
 		}
@@ -98,7 +101,8 @@ func TestWriterWaitsForTheOwnerToRepeatALostRemoval(t *testing.T) {
 		refuses(l.t, "an edit", err, replica.ErrUnconfirmed)
 		shows(l.t, x.cem.copyOf(x.b), "map[title:Trip]")
 
-		x.bob.copyOf(x.heir.copyOf(x.b))
+		must.Get(x.heir.copyOf(x.b).Reapply(l.ctx, replica.ReapplyOptions{}))
+		x.bob.copyOf(x.d)
 		edit(l.t, x.b, set("secret", 1))
 		shows(l.t, x.heir.copyOf(x.b), "map[chapter:written secret:1 title:Trip]")
 		shows(l.t, x.cem.copyOf(x.b), "map[title:Trip]")
@@ -130,7 +134,7 @@ func TestRepeatedRemovalKeepsAcceptedWork(t *testing.T) {
 		c := x.cem.copyOf(x.d)
 		edit(l.t, c, set("note", "Cem's"))
 		x.heir.copyOf(c)
-		x.heir.copyOf(x.b)
+		must.Get(x.heir.copyOf(x.b).Reapply(l.ctx, replica.ReapplyOptions{}))
 		hasRoles(l.t, x.d, commit.None, commit.Write, commit.None, commit.Owner, commit.None)
 		shows(l.t, x.d, "map[note:Cem's title:Trip]")
 	})
@@ -141,7 +145,7 @@ func TestDemotionDoesNotSettleALostRemoval(t *testing.T) {
 		x := newLoss(l, grantTo(2, commit.Write))
 		x.recoverApart()
 		must.Get(x.d.SetRole(l.ctx, x.cem.Author(), commit.Read))
-		x.heir.copyOf(x.b)
+		must.Get(x.heir.copyOf(x.b).Reapply(l.ctx, replica.ReapplyOptions{}))
 		hasRoles(l.t, x.d, commit.None, commit.Write, commit.None, commit.Owner, commit.None)
 	})
 }

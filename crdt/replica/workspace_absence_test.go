@@ -67,13 +67,10 @@ func TestWorkspaceReappliesLostWorkInAllDocuments(t *testing.T) {
 	}
 }
 
-func TestWorkspaceRecoveryCompletesItself(t *testing.T) {
+func TestWorkspaceRecoveryKeepsLostEdits(t *testing.T) {
 	for _, role := range []commit.Role{commit.Write, commit.Read} {
 		inOffice(t, commit.Write, role, func(t *testing.T, o *office) {
-			heir := o.recoverAfter(func() {
-				edit(t, o.ann.open("acme/plan"), set("v", 2))
-				o.ann.dismiss(o.bob, nil)
-			})
+			heir := o.recoverAfter(func() { edit(t, o.ann.open("acme/plan"), set("v", 2)) })
 			offline(o.bob)
 			o.connect(heir, o.cem)
 			time.Sleep(time.Minute) // of virtual time
@@ -81,9 +78,6 @@ func TestWorkspaceRecoveryCompletesItself(t *testing.T) {
 				p.hasPending("")
 				shows(t, p.open("acme/plan"), "map[v:2]")
 			}
-
-			edit(t, heir.open("acme/plan"), set("v", 3))
-			shows(t, heir.carry("acme/plan", o.bob), "map[v:2]")
 		})
 	}
 }

@@ -175,7 +175,7 @@ func (d *Doc) Check() error {
 	switch {
 	case len(s.VoidRemovals) > 0:
 		return fmt.Errorf("%w: the removal of %s is void after a concurrent change of members, so that device would read the edit; "+
-			"ask a higher role to repeat the removal, sync with an owner after a recovery, or accept the member: %s", ErrUnconfirmed, s.VoidRemovals[0], d.command())
+			"ask a higher role to repeat the removal, after a recovery with doc reapply, or accept the member: %s", ErrUnconfirmed, s.VoidRemovals[0], d.command())
 	case s.Restored:
 		return fmt.Errorf("%w: it was restored, and may list a member who has been removed since; "+
 			"sync with a keeper or all other members, or check the members and run: %s", ErrUnconfirmed, d.command())

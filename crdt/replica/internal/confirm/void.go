@@ -33,7 +33,7 @@ func voidRemovals(r *authority.Roster, members roster.List, by commit.Author) (l
 	return list
 }
 
-// lostRemovals returns those that a recovery has voided. An owner makes them again as soon as it has them.
+// lostRemovals returns those that a recovery has voided. An owner decides whether to make them again.
 func lostRemovals(core *crdt.Doc, self commit.Author) (list []voidRemoval) {
 	lost := workspace.LostDevices(core)
 	if len(lost) == 0 {

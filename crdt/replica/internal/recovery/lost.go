@@ -17,29 +17,16 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
-// Complete adds to a change the removals and edits of some lost devices that it has brought, in this owner's name. They
-// reach the disk with their cause, so no key is wrapped in between. The next edit starts the new epoch.
+// Complete adds to a change the repeat of the edits of some lost devices that it has brought, in this owner's name. Their
+// removals wait for Reapply, since a thief may have made them.
 func (d *Doc) Complete(c *stored.Change, lost []commit.Author) error {
 	if len(lost) == 0 {
 		return nil
 	}
 	core := c.State.Core
 	w, err := core.LostWorkOf(lost, store.IDs(c.Before)...)
-	if err != nil {
+	if err != nil || len(w.Edits) == 0 {
 		return err
-	}
-	if membership.CheckOwnMembers(core) != nil { // a workspace's documents follow their index
-		w.Removals = nil
-	}
-
-	m := membership.Amending{Change: c, Core: core, Device: d.set.Author}
-	for _, a := range w.Removals {
-		if err := cmp.Or(c.MergeHeads(), d.removeAgain(&m, a)); err != nil {
-			return err
-		}
-	}
-	if len(w.Edits) == 0 {
-		return nil
 	}
 
 	if err := core.RepeatEdits(w.Edits); err != nil {
@@ -47,24 +34,6 @@ func (d *Doc) Complete(c *stored.Change, lost []commit.Author) error {
 	}
 	c.Report.Restored = append(c.Report.Restored, w.Edits...)
 	_, err = c.SealAll()
-	return err
-}
-
-// removeAgain makes a lost removal, if need be without its cut: the member must not read on for lack of a key.
-func (d *Doc) removeAgain(m *membership.Amending, a crdt.Amendment) error {
-	err := m.Emit(a)
-	if errors.Is(err, crdt.ErrLocked) && len(a.Remove.Cut) > 0 {
-		d.set.Log.Warn("a lost device's cut cannot be read yet; to discard the member's work, repeat the removal with it",
-			"doc", d.id, "member", a.Remove.Device, "cut", a.Remove.Cut)
-		a.Remove.Cut = nil
-		err = m.Emit(a)
-	}
-	if errors.Is(err, crdt.ErrMember) { // an earlier one has voided its invitation
-		return nil
-	}
-	if err == nil {
-		d.set.Log.Warn("a removal or demotion by a lost device has turned up, and is made again", "doc", d.id, "member", a.Remove.Device)
-	}
 	return err
 }
 
@@ -100,7 +69,7 @@ func (d *Doc) Reapply(ctx context.Context, key ed25519.PrivateKey) (w crdt.LostW
 	}
 
 	if err == nil && len(w.Edits) > 0 {
-		err = d.repeatEdits(ctx)
+		err = d.repeatEdits(ctx, key == nil && len(w.Removals) > 0)
 	}
 	if errors.Is(err, crdt.ErrLocked) && key == nil {
 		err = fmt.Errorf("%w; the recovery key opens the lost work: p2pnode doc reapply %s --key-file FILE", err, d.id)
@@ -112,12 +81,22 @@ func (d *Doc) Reapply(ctx context.Context, key ed25519.PrivateKey) (w crdt.LostW
 }
 
 // repeatEdits repeats the edits that are still lost. A key that has just been supplied may have opened a keeper's repeat.
-func (d *Doc) repeatEdits(ctx context.Context) error {
+//
+// Other writers hold their keys back while a lost removal is void. So right after one is made again, a locked edit is no error.
+func (d *Doc) repeatEdits(ctx context.Context, hasRemoved bool) error {
+	isOtherWriter := func(m crdt.Device) bool {
+		return m.Card.Device != d.set.Author && m.Role >= commit.Write && m.Role != commit.Recovery
+	}
+
 	var refused error // the pending edits of others must still be written
 	err := d.stored.Write(ctx, func(c *stored.Change) error {
 		core := c.State.Core
 		w, err := core.LostWork()
-		refused = cmp.Or(err, core.ReapplyEdits())
+		if hasRemoved && slices.ContainsFunc(roster.Of(core), isOtherWriter) {
+			refused = cmp.Or(err, core.RepeatEdits(w.Edits))
+		} else {
+			refused = cmp.Or(err, core.ReapplyEdits())
+		}
 		if refused != nil {
 			return nil
 		}
@@ -128,7 +107,7 @@ func (d *Doc) repeatEdits(ctx context.Context) error {
 	return cmp.Or(err, refused)
 }
 
-// ReportLostWork logs that new commits hold lost work which Complete has left: invitations, and edits without a key.
+// ReportLostWork logs that new commits hold lost work which Complete has left: changes of members, and edits without a key.
 func (d *Doc) ReportLostWork(ctx context.Context, turn stored.Turn, applied []block.Block) {
 	var w crdt.LostWork
 	err := turn.Use(ctx, func(s *stored.State) (err error) {

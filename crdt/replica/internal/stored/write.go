@@ -58,7 +58,7 @@ func (d *Doc) Write(ctx context.Context, op Operation) error {
 	return err
 }
 
-// KeepWork follows a Replace that has added commits to an earlier version. It makes the repeats and removals that would have
+// KeepWork follows a Replace that has added commits to an earlier version. It makes the repeats that would have
 // been written with those commits, had they been applied one by one.
 func (t Turn) KeepWork(ctx context.Context, before []crdt.Head) error {
 	_, err := t.Write(ctx, func(c *Change) error {

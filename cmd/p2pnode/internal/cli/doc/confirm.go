@@ -83,7 +83,7 @@ func unconfirmed(name string, u *control.Unconfirmed) *control.Error {
 	case len(u.VoidRemovals) > 0:
 		return &control.Error{Code: control.CodePartial,
 			Message: fmt.Sprintf("%s is read-only here, since the removal of %s is void", name, u.VoidRemovals[0]),
-			Hint:    "ask a higher role to repeat it, sync with an owner after a recovery, or accept the member: p2pnode doc confirm " + name}
+			Hint:    "ask a higher role to repeat it, after a recovery with doc reapply, or accept the member: p2pnode doc confirm " + name}
 	}
 	return &control.Error{Code: control.CodePartial, Retryable: true,
 		Message: fmt.Sprintf("%s is read-only here, since its backup may lack a removal", name),

@@ -99,8 +99,8 @@ func docRecoverCommand(a *app) *cobra.Command {
 			"is here, as after \"p2pnode doc import\". Without DOC, the command only lists the IDs of the documents\n" +
 			"at --from that have this key.\n\n" +
 			"The command first catches up with the members and keepers that answer, also without a daemon. Absent\n" +
-			"ones bring the lost device's edits and removals when they return, and those then take effect\n" +
-			"unasked; its invitations do not. This device needs a key of its own, so restore a backup without --key.\n\n" +
+			"ones bring the lost device's edits when they return. For its removals and invitations, see\n" +
+			"\"p2pnode doc reapply\". This device needs a key of its own, so restore a backup without --key.\n\n" +
 			"For a stolen device, --cut voids its edits, invitations and removals after a commit. To find that\n" +
 			"commit, recover first, read \"p2pnode doc log\", and repeat the command with --lost and --cut.",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -195,7 +195,7 @@ func (a *app) noteRecovery(r control.Recovery) {
 		a.Note("nobody was removed; a lost device that has this device's key still reads the document")
 	case r.Reached == 0 || len(r.Unreached) > 0:
 		a.Note("%s, so this copy may lack the lost device's last work, and members whom it had removed may read again; "+
-			"its edits and removals take effect once this device syncs with a member or keeper that has them", silent)
+			"its edits return with the members and keepers that have them; if a removal turns up, make it again: p2pnode doc reapply %s", silent, r.Doc.ID)
 	}
 	for _, device := range r.Unlinked {
 		a.Note("unlinked the lost device %s", device)
@@ -256,8 +256,8 @@ func docReapplyCommand(a *app) *cobra.Command {
 			}
 			return a.Result(w, func() error { return a.printRemoval(control.Removal{Removed: w.Removed}) })
 		})
-	cmd.Long = "A recovery voids the work of the lost device that it has not seen. An owner's device applies those edits\n" +
-		"and removals again when they arrive. This command does so for work that was void before an upgrade, and with\n" +
+	cmd.Long = "A recovery voids the work of the lost device that it has not seen. Its edits are repeated unasked. With\n" +
+		"this command an owner makes its removals again, and repeats the edits that were void before an upgrade.\n" +
 		"--key-file opens edits whose key no writer has. The lost device stays removed, and its invitations are only\n" +
 		"listed. A workspace stands for all its documents.\n\n" +
 		"After a theft, review the void commits in \"p2pnode doc log\" first. To reject them, repeat\n" +
