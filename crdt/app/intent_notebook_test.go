@@ -229,7 +229,7 @@ func (p *notebookPlot) checkOrder(v *verdict, result outcome) {
 func (p *notebookPlot) checkFormats(v *verdict, g glyph, insertion *deed, standing deeds) {
 	has := func(name string) func(*deed) bool { return func(d *deed) bool { return d.value == g.attributes[name] } }
 	widths := standing.on(g.name).of("width").latest()
-	widths = append(widths, redoneAcross(standing.on(g.name).of("width"), widths, standing)...)
+	widths = append(widths, p.redoneAcross(standing.on(g.name).of("width"), widths, standing)...)
 	v.expect(widths.any(has("width")) || (len(widths) == 0 && g.attributes["width"] == nil), "", "%s has the width %v", g.name, g.attributes["width"])
 
 	// A format also reaches text that is inserted into its range or at its end, by a member that has not seen it.
@@ -241,7 +241,7 @@ func (p *notebookPlot) checkFormats(v *verdict, g glyph, insertion *deed, standi
 		sawItUndone := p.sawUndone(d, insertion) || p.sawUndone(insertion, d)
 		return definite.any(d.crosses) || sawItUndone || deletions.any(d.saw) || reinsertions.any(d.crosses)
 	})
-	redone := redoneAcross(standing.of("bold", "inserts"), definite, standing)
+	redone := p.redoneAcross(standing.of("bold", "inserts"), definite, standing)
 	possible := slices.Concat(definite, standing.on(g.name).of("leaves bold"), reaching, redone)
 	mayBePlain := len(reaching) > 0 && g.attributes["bold"] == nil
 	v.expect(possible.any(has("bold")) || mayBePlain, "", "%s has bold=%v", g.name, g.attributes["bold"])
@@ -253,10 +253,12 @@ func (p *notebookPlot) sawUndone(d, other *deed) bool {
 	return len(reverts)%2 == 1
 }
 
-// redoneAcross returns the formats that a member has redone without knowing of a later one. That is a concurrent edit.
-func redoneAcross(formats, later, standing deeds) deeds {
+// redoneAcross returns the formats that a member has redone without knowing of a later one, or that were undone when
+// that was made. Either is a concurrent edit.
+func (p *notebookPlot) redoneAcross(formats, later, standing deeds) deeds {
 	return formats.where(func(d *deed) bool {
-		return standing.of("redoes").any(func(r *deed) bool { return r.value == d.number && later.any(r.crosses) })
+		wasUndone := later.any(func(l *deed) bool { return p.sawUndone(l, d) })
+		return wasUndone || standing.of("redoes").any(func(r *deed) bool { return r.value == d.number && later.any(r.crosses) })
 	})
 }
 
