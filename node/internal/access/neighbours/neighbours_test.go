@@ -94,6 +94,9 @@ func TestForgedAnswers(t *testing.T) {
 		ann, bob, eve := screenOn(t, hosts[0], storeWith(t)), screenOn(t, hosts[1], storeWith(t, b)), screenOn(t, hosts[2], storeWith(t))
 		hosts[2].SetStreamHandler(protocolID, func(s network.Stream) {
 			defer s.Close()
+			if s.Conn().RemotePeer() != hosts[0].ID() { // Bob asks too, in the background, and perhaps while the test ends
+				return
+			}
 			request := make([]byte, batchSize*entrySize)
 			must.Get(io.ReadFull(s, request))
 			must.Get(s.Write(answer(hosts[1].ID(), eve, request)))
