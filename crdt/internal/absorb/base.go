@@ -22,13 +22,16 @@ func (m *merging) findBase(now content) error {
 	h := m.twin.History
 	last := m.record.Last()
 	pending := slices.DeleteFunc(slices.Clone(m.record.Lost), func(r receipt.Receipt) bool { return r.Withdrawn })
-	if _, err := h.Version(headsOf(h, slices.Concat(last, pending))); err != nil {
+
+	// A version with the present content need not be here: it may differ only in its members or keys.
+	isPresent := func(r receipt.Receipt) bool { return r.Digest == now.digest }
+	if _, err := h.Version(headsOf(h, slices.DeleteFunc(slices.Concat(last, pending), isPresent))); err != nil {
 		return fmt.Errorf("read the version of %s that a member has merged: %w; try again after a sync", m.twin.ID, err)
 	}
 	_, hasAll := h.Numbered(headsOf(h, m.record.Lost))
 	m.base.overwrites = hasAll && len(m.record.Lost) > 0
 
-	if slices.ContainsFunc(last, func(r receipt.Receipt) bool { return r.Digest == now.digest }) {
+	if slices.ContainsFunc(last, isPresent) {
 		m.base.content = now
 		return nil
 	}
