@@ -216,7 +216,9 @@ func (h *history) furnish(d *versioned) {
 	_, root, _ := d.read(docOf(d.holder))
 	flat := root.Get("V").Flat()
 	isPacked := root.Get("V").Type() == docvalue.Array // by its length
-	if flat.Type() == docvalue.Array && flat.Len() > 0 && h.keys != nil == (flat.Len() == len(h.keys)) && h.rng.IntN(3) == 0 && !isPacked {
+	packs := flat.Type() == docvalue.Array && flat.Len() > 0 && h.keys != nil == (flat.Len() == len(h.keys)) && h.rng.IntN(3) == 0
+	stopsRelease := h.release != nil && h.keys != nil // it refuses a replacement by index, and all that follows
+	if packs && !isPacked && !stopsRelease {
 		d.transact(func(tx *crdt.Tx) error { tx.List("V").Insert(0, flat.Values()...); return nil })
 		h.note(d, "packs it")
 	}
