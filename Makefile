@@ -94,7 +94,7 @@ race:
 	all=$$(echo "$$list" | grep -vE "$$bubbles" | cut -d' ' -f1); \
 	[ -z "$$one" ] || $(RACE_TEST) -cpu 1 $$one; \
 	[ -z "$$all" ] || $(RACE_TEST) $$all
-	$(if $(filter ./...,$(RACE)),$(RACE_TEST) ./crdt/crdttest -converge.schedules 300 -converge.private 20)
+	$(if $(filter ./...,$(RACE)),$(RACE_TEST) ./crdt/internal/crdttest -converge.schedules 300 -converge.private 20)
 
 # Every fuzz target of the module, one after the other. A failure does not stop the others.
 fuzz:
@@ -161,7 +161,7 @@ internet:
 # The simulated networks against real daemons; as root on an idle Linux machine. It takes half an hour, mostly waiting.
 .PHONY: validate
 validate: | dist
-	P2PNODE_LONG=1 $(GO) test -count=1 -timeout 30m ./testground/fabric -fabric.stress
+	P2PNODE_LONG=1 $(GO) test -count=1 -timeout 30m ./internal/testbed/fabric -fabric.stress
 	$(GO) build -o dist/p2pnode ./cmd/p2pnode
 	$(GO) run ./testground validate $(SIZE) -daemon "$(CURDIR)/dist/p2pnode" -out dist/validation.md
 
@@ -258,7 +258,7 @@ containers:
 # ARCH=arm EXEC=qemu-arm; Go crashes under qemu-i386 7.2. Tests that start programs then need qemu-user-binfmt.
 .PHONY: test32
 ARCH = 386
-PACKAGES = $(call size,./blockstore/disk/index,./...)
+PACKAGES = $(call size,./internal/blockstore/index,./...)
 test32: export P2PNODE_LONG = 0
 test32:
 	GOARCH=$(ARCH) CGO_ENABLED=0 $(GO) test -timeout 30m -exec "$(EXEC)" $(PACKAGES)
@@ -314,10 +314,10 @@ $(RELEASES)/p2pnode-0.%: | dist
 # CRDT convergence: millions of scattered edits in long texts, 100,000 schedules, and seeded mistakes.
 FIRST ?= 0
 converge:
-	$(GO) test -count=1 -timeout 3h -v -run '^TestScattered$$' ./crdt/sequence -scattered.first $(FIRST) -scattered.edits $(call size,50000,10000000)
+	$(GO) test -count=1 -timeout 3h -v -run '^TestScattered$$' ./crdt/internal/sequence -scattered.first $(FIRST) -scattered.edits $(call size,50000,10000000)
 	$(GO) test -count=1 -timeout 3h -v -run '^TestAuthorsApart$$' ./crdt -authors.first $(FIRST) -authors.edits $(call size,20000,1000000)
-	$(GO) test -count=1 -timeout 3h -v -run '^TestScatteredEdits$$' ./crdt/rope -rope.first $(FIRST) -rope.edits $(call size,100000,10000000)
-	GOGC=800 $(GO) test -count=1 -timeout 3h -v ./crdt/crdttest -converge.first $(FIRST) \
+	$(GO) test -count=1 -timeout 3h -v -run '^TestScatteredEdits$$' ./crdt/internal/rope -rope.first $(FIRST) -rope.edits $(call size,100000,10000000)
+	GOGC=800 $(GO) test -count=1 -timeout 3h -v ./crdt/internal/crdttest -converge.first $(FIRST) \
 		-converge.long $(call size,10,100000) -converge.values $(call size,60,2000) -converge.broken=$(call size,false,true)
 
 # Several versions of an app share a document. In the later runs one device is release 0.6.0, built from the git history.

@@ -24,8 +24,8 @@
 //
 // # Other packages
 //
-// The remaining packages are parts of a node, such as dht, or serve one, such as gateway. Do not import a package whose
-// first sentence calls it inner. docs/reference/compatibility.md lists the public packages and what they promise.
+// The remaining packages are parts of a node, such as dht, or serve one, such as gateway.
+// docs/reference/compatibility.md says what they promise.
 //
 // The command is in cmd/p2pnode, and complete programs are in examples. ARCHITECTURE.md says where each thing lives
 // and why.

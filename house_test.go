@@ -18,11 +18,11 @@ const module = "github.com/p2pnode/p2pnode/"
 const rivalsModule = "testground/internal/bench/rivals"
 
 // layers orders the folders: a package imports only from its own folder and from earlier layers. Within a folder the
-// compiler decides, by its rule for internal.
+// compiler decides, by its rule for internal. The packages below internal/NAME count as those of the folder NAME.
 var layers = [][]string{
-	{"block", "directio", "internal/base"},
-	{"unixfs", "internal/fsio", "internal/net", "internal/testbed"},
-	{"internal/content"},
+	{"block", "internal/base"},
+	{"unixfs", "internal/fsio", "internal/net"},
+	{"internal/content", "internal/testbed"},
 	{"blockstore", "internal/adapter"},
 	{"exchange", "dht", "gossip", "crdt"},
 	{"internal/doc", "internal/transfer"},
@@ -125,7 +125,7 @@ var wrappers = map[string][]string{
 	"filippo.io/edwards25519":             {"crdt/internal/batch"},
 	"github.com/minio/sha256-simd":        {"block/internal/multibuffer"},
 	"github.com/ipfs/boxo":                {"gateway", "node/internal/routing/namesys", "kubo", "cmd/p2pnode/internal/daemon/routingapi"},
-	"github.com/dgraph-io/badger":         {"blockstore/disk/badgerdb", "blockstore/disk/index", "node/internal/store/repo"},
+	"github.com/dgraph-io/badger":         {"internal/blockstore/badgerdb", "internal/blockstore/index", "node/internal/store/repo"},
 	"github.com/cockroachdb/pebble":       {"node/internal/store/statedb", "internal/fsio/failstop", "internal/fsio/derived"},
 	"github.com/libp2p/go-libp2p$":        {"node/internal/host/p2phost", "node$"}, // libp2p.New, and the type of its options
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},
@@ -146,8 +146,27 @@ const verifiesInParallel = "crdt/internal/history/signatures.go"
 // so that a script or a seed decides everything they do. unixfs and its builder
 // read no clock either, but keep Gets in flight and hash on all cores.
 var (
-	noGoroutines = append([]string{"block/internal/multibuffer", "internal/base/binread", "internal/base/diff", "internal/content/dag", "internal/base/ranked", "internal/doc/docvalue", "crdt/internal/batch", "crdt/internal/presence", "block", "blockstore", "internal/net/ticket", "unixfs/codec", "unixfs/shard", "exchange/wire", "exchange/swap", "exchange/swarm", "exchange/exchangetest", "exchange/internal/machine", "exchange/internal/partial", "exchange/internal/source", "exchange/internal/upload", "exchange/skeleton", "exchange/alarm", "exchange/flow", "exchange/frame", "gossip/internal/discovery", "dht/keyspace", "dht/internal/addrbook", "crdt/causal", "crdt/internal/authority", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/seal", "crdt/internal/trail", "crdt/internal/repair", "crdt/sequence", "crdt/rope", "crdt/pack", "crdt/commit", "crdt", "crdt/crdttest", "crdt/archive", "crdt/reconcile", "crdt/wire", "crdt/internal/anchor", "internal/base/marks", "internal/doc/quill"}, documentPackages()...)
-	noClock      = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
+	noGoroutines = append([]string{
+		"block", "block/internal/multibuffer", "blockstore",
+		"crdt", "crdt/archive", "crdt/commit",
+		"crdt/internal/anchor", "crdt/internal/authority", "crdt/internal/batch", "crdt/internal/causal",
+		"crdt/internal/crdttest", "crdt/internal/horizon", "crdt/internal/mesh", "crdt/internal/presence",
+		"crdt/internal/repair", "crdt/internal/rope", "crdt/internal/seal", "crdt/internal/sequence",
+		"crdt/internal/trail",
+		"dht/internal/addrbook",
+		"gossip/internal/discovery",
+		"internal/base/binread", "internal/base/diff", "internal/base/marks", "internal/base/ranked",
+		"internal/content/dag",
+		"internal/crdt/pack", "internal/crdt/reconcile", "internal/crdt/wire",
+		"internal/dht/keyspace",
+		"internal/doc/docvalue", "internal/doc/quill",
+		"internal/exchange/alarm", "internal/exchange/exchangetest", "internal/exchange/flow", "internal/exchange/frame",
+		"internal/exchange/machine", "internal/exchange/partial", "internal/exchange/skeleton", "internal/exchange/source",
+		"internal/exchange/swap", "internal/exchange/swarm", "internal/exchange/upload", "internal/exchange/wire",
+		"internal/net/ticket",
+		"internal/unixfs/codec", "internal/unixfs/shard",
+	}, documentPackages()...)
+	noClock = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)
 )
 
 func TestHouse(t *testing.T) {
@@ -218,7 +237,7 @@ func within(pkg string, paths ...string) bool {
 func folderOf(pkg string) (folder string, layer int) {
 	for i, folders := range layers {
 		for _, f := range folders {
-			if within(pkg, f) && len(f) > len(folder) {
+			if within(pkg, f, "internal/"+f) && len(f) > len(folder) {
 				folder, layer = f, i
 			}
 		}

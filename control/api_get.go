@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/transfer/archive"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // Ref identifies content to read, with a timeout.

@@ -58,7 +58,7 @@
 //  3. Package core passes it to the rules, which admit it, and then to package state, which holds the values.
 //
 // Read doc.go first, and then the comments of those packages. ARCHITECTURE.md has the graph of all layers. Package
-// crdt/crdttest runs schedules of faults and Byzantine members against a reference model.
+// crdt/internal/crdttest runs schedules of faults and Byzantine members against a reference model.
 //
 // Invariant: every applied commit is authentic. A chain of signatures leads to it from a signed
 // head, through the parent signatures that commits carry.

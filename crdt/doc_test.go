@@ -11,7 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/rope"
+	"github.com/p2pnode/p2pnode/crdt/internal/rope"
 )
 
 // Each type, edited by two people who do not know of each other.

@@ -2,8 +2,8 @@ package crdt
 
 import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/rope"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
-	"github.com/p2pnode/p2pnode/crdt/rope"
 )
 
 // View returns the document as plain values: string for a text, int64 for a counter,

@@ -16,7 +16,7 @@ import (
 	"github.com/libp2p/go-msgio/pbio"
 
 	"github.com/p2pnode/p2pnode/dht"
-	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/dht/keyspace"
 )
 
 // named returns the peers that n names to s for a key.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
-	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/dht/keyspace"
 )
 
 // Anchors are peers that an attacker cannot become by choosing IDs: the servers known longest, the servers that others

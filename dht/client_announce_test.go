@@ -13,7 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 
 	"github.com/p2pnode/p2pnode/dht"
-	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/dht/keyspace"
 )
 
 // makeClient tells a host that it is behind NAT, so that its DHT only asks.

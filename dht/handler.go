@@ -11,7 +11,7 @@ import (
 	"github.com/libp2p/go-msgio"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/dht/keyspace"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/ipfs/go-datastore/query"
 	"github.com/multiformats/go-multihash"
 
-	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/dht/keyspace"
 )
 
 // The journal holds every multihash that this node provides, once:

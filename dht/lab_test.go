@@ -17,7 +17,7 @@ import (
 	"github.com/libp2p/go-msgio/pbio"
 
 	"github.com/p2pnode/p2pnode/dht"
-	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 )
 
 // lab is a network in memory and in virtual time, for tests that need many peers.

@@ -19,7 +19,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/dht"
-	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 )
 
 // TestPublicRestartRemembersTheTable has a network with the rules of the public one, which are

@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
-	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/dht/keyspace"
 )
 
 // The first Sybil on a lookup's path can capture it, by naming only other Sybils. So a wary node's lookups also start

@@ -15,7 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/routing"
 
 	"github.com/p2pnode/p2pnode/dht"
-	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/dht/keyspace"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 )
 
 // TestBanDeclined: a peer that Options.Ban lets stay has lost its channels all the same. The reset

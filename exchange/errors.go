@@ -9,14 +9,14 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 )
 
 // Phase is the stage at which a fetch failed.
 type Phase = swap.Phase
 
-// The phases. See exchange/swap.
+// The phases. See internal/exchange/swap.
 const (
 	PhaseNoPeers     = swap.PhaseNoPeers
 	PhaseNoProviders = swap.PhaseNoProviders

@@ -6,7 +6,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/exchange/internal/source"
+	"github.com/p2pnode/p2pnode/internal/exchange/source"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 

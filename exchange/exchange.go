@@ -7,13 +7,13 @@
 //
 // # Design
 //
-// Two state machines make all decisions: exchange/swap for single blocks, and exchange/swarm for DAGs. This package
+// Two state machines make all decisions: internal/exchange/swap for single blocks, and internal/exchange/swarm for DAGs. This package
 // is their driver. Run's goroutine, the loop, owns both machines and waits only for events. All I/O and hashing run
 // elsewhere and report back as events. Read driver.go first.
 //
 // Bitswap names each block by its CID. In the swarm protocol a peer first sends the DAG's inner nodes, from which
-// both sides number the leaves (exchange/skeleton), so that a few bytes can request or announce thousands of them.
-// The wire formats are exchange/wire and exchange/frame.
+// both sides number the leaves (internal/exchange/skeleton), so that a few bytes can request or announce thousands of them.
+// The wire formats are internal/exchange/wire and internal/exchange/frame.
 //
 // Invariant: a block is returned only after it is verified, and announced only after it is stored. A peer's memory
 // cost is bounded by the bytes it has sent, and by limits.go.
@@ -25,13 +25,13 @@
 //     CID and searches for providers (dispatch.go, find.go), or to providers that speak HTTP (http_providers.go). A
 //     block that arrives one way is not requested the other way.
 //  3. swarm/choose.go picks the peer for a leaf, and swarm/rarest.go the leaf. For both machines,
-//     exchange/internal/source sets each peer's pipeline depth, timeout and backoff. A silent peer loses its requests
+//     internal/exchange/source sets each peer's pipeline depth, timeout and backoff. A silent peer loses its requests
 //     in swarm/deadline.go and swap/stall.go. A slow one loses them in each machine's choose.go: swarm waits until
 //     its cancel is confirmed, and swap asks the next peer at once. estimate.go tells both of each path. A leaf that
 //     has partly arrived continues at its offset (swarm/resume.go). A crowd passes on slices of leaves (slices.go).
 //  4. Requests leave through stream.go. For a swarm's peers that speak only bitswap, bitswap_peer.go translates
 //     them; dialect.go adapts to boxo and Helia.
-//  5. At the other end, exchange/internal/upload schedules the replies of both protocols, and flow/congestion.go
+//  5. At the other end, internal/exchange/upload schedules the replies of both protocols, and flow/congestion.go
 //     keeps the bottleneck's queue short. outgoing.go reads and sends the blocks, on the connection that paths.go names.
 //  6. Arriving messages are decoded under limits (inbound.go, frames.go) and hashed (hash.go). Waiting Gets return
 //     at once, while a bounded queue of writes stores the blocks (save.go).
@@ -68,10 +68,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
-	"github.com/p2pnode/p2pnode/exchange/swap"
-	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/base/memsize"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
+	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 

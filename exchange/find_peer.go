@@ -11,7 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/swap"
 )
 
 // A provider record outlives its provider's addresses by a day or two. So a provider that cannot be dialled is looked

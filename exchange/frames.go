@@ -10,11 +10,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/exchange/frame"
-	"github.com/p2pnode/p2pnode/exchange/internal/partial"
-	"github.com/p2pnode/p2pnode/exchange/skeleton"
-	"github.com/p2pnode/p2pnode/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/partial"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
+	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
 
 // takeFrame passes a frame on: nodes and leaves once they are verified, control frames at the

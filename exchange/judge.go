@@ -3,7 +3,7 @@ package exchange
 import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 

@@ -3,8 +3,8 @@ package exchange
 import (
 	"time"
 
-	"github.com/p2pnode/p2pnode/exchange/skeleton"
-	"github.com/p2pnode/p2pnode/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
+	"github.com/p2pnode/p2pnode/internal/exchange/wire"
 )
 
 // Limits on the resources that strangers, or a fast network, can use.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 )
 
 // TestOffer: an offer is told, once more is the same, and nothing is fetched for it.

@@ -21,7 +21,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 )
 
 // TestMoveFromRelay: when a connection without a relay takes the place of one by it, a fetch goes on at once.

@@ -9,10 +9,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/exchange/internal/upload"
-	"github.com/p2pnode/p2pnode/exchange/swap"
-	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/upload"
+	"github.com/p2pnode/p2pnode/internal/exchange/wire"
 )
 
 // remote holds the outbound streams to a peer, in one protocol. Requests and answers have a stream of their own, so

@@ -6,7 +6,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 )
 
 // heldLeavesMax bounds the frames that wait for the end of a rest, by the measure of leavesOf. It admits 64 Opens.

@@ -4,9 +4,9 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/exchange/frame"
-	"github.com/p2pnode/p2pnode/exchange/internal/machine"
-	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
+	"github.com/p2pnode/p2pnode/internal/exchange/swap"
 )
 
 // Clearance says whether a session without Restrict may name a CID to a peer.

@@ -14,12 +14,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/p2pnode/p2pnode/exchange/flow"
-	"github.com/p2pnode/p2pnode/exchange/frame"
-	"github.com/p2pnode/p2pnode/exchange/internal/source"
-	"github.com/p2pnode/p2pnode/exchange/internal/upload"
-	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/exchange/flow"
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/source"
+	"github.com/p2pnode/p2pnode/internal/exchange/upload"
+	"github.com/p2pnode/p2pnode/internal/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/net/connstream"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )

@@ -8,9 +8,9 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/exchange/frame"
-	"github.com/p2pnode/p2pnode/exchange/skeleton"
-	"github.com/p2pnode/p2pnode/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
+	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
 
 // walk advances w through the store, and visits the blocks that are not raw: a node, or the zero Block for a leaf.

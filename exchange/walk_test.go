@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 )
 
 // TestUndecodableRoot: a peer that asks for a stored block whose links cannot be read is turned down.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/nodecache"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 )
 
 // boxo reads a file of any depth, and keeps in memory all nodes above the one that it reads. A request therefore tracks

@@ -9,8 +9,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/kubo/internal/fsrepo"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // gap is the error for a missing or damaged block, which does not end a walk.

@@ -17,9 +17,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // bystander is a peer without tickets, which asks nodes for blocks and notes what it hears.

@@ -17,10 +17,10 @@ import (
 	mh "github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	docwire "github.com/p2pnode/p2pnode/crdt/wire"
-	"github.com/p2pnode/p2pnode/exchange/frame"
-	"github.com/p2pnode/p2pnode/exchange/wire"
 	"github.com/p2pnode/p2pnode/gossip"
+	docwire "github.com/p2pnode/p2pnode/internal/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )

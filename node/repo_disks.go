@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
-	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
+	"github.com/p2pnode/p2pnode/internal/fsio/volume"
 )
 
 // checkBlocksPresent refuses a block store that has never held a block, beside roots that need some. Its disk is

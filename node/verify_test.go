@@ -10,8 +10,8 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // lose takes blocks out of a repo that nobody has open.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/shard"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
-	"github.com/p2pnode/p2pnode/unixfs/shard"
 )
 
 func put(t testing.TB, m *memory, code uint64, data []byte) cid.Cid {

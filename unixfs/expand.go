@@ -8,8 +8,8 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
-	"github.com/p2pnode/p2pnode/unixfs/shard"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/shard"
 )
 
 // growUnixFS decodes a block of a file or directory, checks it against its parent's description p, and returns its

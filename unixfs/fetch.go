@@ -9,7 +9,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 )
 
 // seenMax is how many visited blocks Fetch remembers in order to skip repeats. A full set takes about 1 GiB of memory,

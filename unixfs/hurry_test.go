@@ -12,9 +12,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // urged notes what it is told to hurry with, by one reader.

@@ -1,6 +1,6 @@
 package unixfs_test
 
-import "github.com/p2pnode/p2pnode/unixfs/codec"
+import "github.com/p2pnode/p2pnode/internal/unixfs/codec"
 
 // node is a UnixFS node to attack with, lawful or not.
 type node struct {

@@ -11,8 +11,8 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
-	"github.com/p2pnode/p2pnode/unixfs/shard"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/shard"
 )
 
 // Resolve is like Follow, but gets the target's first block and returns the file, directory or symlink.

@@ -5,7 +5,7 @@
 //
 // All readers share one ordered parallel walk (walk.go), which prefetches blocks across files and directories and
 // delivers them in depth-first order. Its goroutines end with Close or the context. The package reads no clock.
-// unixfs/codec decodes single blocks, and unixfs/shard locates HAMT entries.
+// internal/unixfs/codec decodes single blocks, and internal/unixfs/shard locates HAMT entries.
 //
 // Invariant: no untrusted DAG causes unbounded allocation, an endless loop, or output that differs from what its
 // nodes declare. Every count, size, depth and name is checked on arrival, and a violation is a *codec.FormatError

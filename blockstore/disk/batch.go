@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/blockstore/disk/index"
+	"github.com/p2pnode/p2pnode/internal/blockstore/index"
 )
 
 // batch is the work of a group commit: the blocks to append, and the changes of the index in the order of the

@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
+	"github.com/p2pnode/p2pnode/internal/blockstore/segment"
 )
 
 // Clone has the effect of writing b to dst at offset, but shares the stored copy instead. The caller has just put or

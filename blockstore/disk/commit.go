@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/blockstore/disk/index"
-	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
-	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/blockstore/index"
+	"github.com/p2pnode/p2pnode/internal/blockstore/segment"
+	"github.com/p2pnode/p2pnode/internal/fsio/volume"
 )
 
 // Limits of a group, which share one sync. A larger Put is cut into several.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/index"
+	"github.com/p2pnode/p2pnode/internal/blockstore/index"
 )
 
 // Shortage asks for a reserve beyond the requested bytes: a sixteenth of the file system or of SizeMax, within

@@ -5,8 +5,8 @@ import (
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/index"
-	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
+	"github.com/p2pnode/p2pnode/internal/blockstore/index"
+	"github.com/p2pnode/p2pnode/internal/blockstore/segment"
 )
 
 // WithSpace makes the store believe in a file system of this many bytes.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/index"
+	"github.com/p2pnode/p2pnode/internal/blockstore/index"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 

@@ -7,10 +7,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/index"
-	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
-	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/blockstore/index"
+	"github.com/p2pnode/p2pnode/internal/blockstore/segment"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/volume"
 )
 
 // RebuildResult is the result of RebuildIndex.

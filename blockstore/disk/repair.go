@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/index"
+	"github.com/p2pnode/p2pnode/internal/blockstore/index"
 )
 
 // repairPause is the least time between a failed repair and the next, for which operations wait.

@@ -15,8 +15,8 @@ import (
 	"github.com/marcopolo/simnet"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 func TestAPausedAppIsCutOffAndResumes(t *testing.T) {

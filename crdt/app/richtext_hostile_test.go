@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/crdt/pack"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // markRecord returns the stored form of a mark without its version.

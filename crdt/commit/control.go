@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 const (

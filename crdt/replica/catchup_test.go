@@ -13,8 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 // pages adds documents to the workspace, and returns their names for open.

@@ -19,9 +19,9 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/reconcile"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/crdt/reconcile"
+	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 )
 
 // liar is a peer that a test plays, in the topic of a document.

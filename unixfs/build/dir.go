@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/shard"
 	"github.com/p2pnode/p2pnode/unixfs"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
-	"github.com/p2pnode/p2pnode/unixfs/shard"
 )
 
 // dirBuilder makes the block, or the HAMT, of one directory.

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/unixfs"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // firstReadSize is the first buffer for a file of unknown size, in bytes: most

@@ -5,10 +5,10 @@ import (
 	"encoding/base64"
 	"slices"
 
-	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/causal"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
 	"github.com/p2pnode/p2pnode/crdt/internal/trail"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
 )
 

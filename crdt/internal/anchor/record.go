@@ -18,9 +18,9 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/pack"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // A record is the bytes in the register of a mark's ID. Numbers are unsigned varints.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
 // Rollback returns a rollback to a version that lacks no commit before first.

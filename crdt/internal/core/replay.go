@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
-	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // origin returns the rules and the root that a replay starts from: those of a base, or empty ones if it is nil. Garbage

@@ -9,10 +9,10 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/crdt/internal/trail"
-	"github.com/p2pnode/p2pnode/crdt/pack"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // TrailCommitsMax is the number of dropped commits that a trail keeps although the document does not name them. Each

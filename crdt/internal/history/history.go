@@ -16,8 +16,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/causal"
 )
 
 // The errors of this layer, which package crdt documents.

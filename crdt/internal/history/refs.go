@@ -2,7 +2,7 @@ package history
 
 import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // A commit names its parents, and some older commits on its longest chain: its refs. A compacted history must

@@ -5,7 +5,7 @@ import (
 	"hash/crc32"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // Reader reads a snapshot into a history. It keeps its first error, which the caller checks at the end.

@@ -5,8 +5,8 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"github.com/p2pnode/p2pnode/crdt/causal"
-	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/crdt/internal/causal"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // All layers write their sections of a snapshot through one Writer, and read them through one Reader. Package core has

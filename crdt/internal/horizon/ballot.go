@@ -3,8 +3,8 @@ package horizon
 import (
 	"slices"
 
-	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/causal"
 )
 
 // Ballot follows one horizon of a private document, where the rules differ from those of a [Tracker].

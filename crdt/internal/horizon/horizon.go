@@ -36,8 +36,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/causal"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
 )
 

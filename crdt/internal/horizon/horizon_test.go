@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/causal"
 )
 
 // script is a history in which commit 0 makes writers of f, a and b.

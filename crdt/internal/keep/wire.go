@@ -11,7 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // Protocol carries one request from a member to a keeper on each stream. Commits travel by the sync protocol, and

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 )
 
 // listMax is the number of documents that are listed in answer to a single digest: 1.5 kB.

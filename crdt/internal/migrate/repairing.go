@@ -11,8 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/repair"
 	"github.com/p2pnode/p2pnode/crdt/internal/richtext"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
 // repairing gives package repair its access to a document.

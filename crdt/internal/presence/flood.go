@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 )
 
 // Greet has all current records sent to a peer again, which may have lost or missed them.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 )
 
 // chain is devices of which each is linked to the next. Each has its own clock.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
 )
 
 // A stretch is a range of adjacent elements in the corrected text or list. Its Deleted holds only valid commits.

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/causal"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
-	"github.com/p2pnode/p2pnode/crdt/pack"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // List is the content of a List.

@@ -3,10 +3,10 @@ package state
 import (
 	"iter"
 
-	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/causal"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
 )
 
 // PieceMax limits the size in bytes of one insertion, where a long text or list is split into several.

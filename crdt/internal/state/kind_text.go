@@ -5,12 +5,12 @@ import (
 	"sort"
 	"unicode/utf8"
 
-	"github.com/p2pnode/p2pnode/crdt/causal"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/causal"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
-	"github.com/p2pnode/p2pnode/crdt/pack"
-	"github.com/p2pnode/p2pnode/crdt/rope"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
+	"github.com/p2pnode/p2pnode/crdt/internal/rope"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // Text is the content of a Text.

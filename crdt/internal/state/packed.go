@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // Most of a large document is small maps of registers that are never edited again, such as the messages of a chat. As

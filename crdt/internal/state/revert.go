@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
 )
 
 // The state holds no deleted content. When a revert shows elements again, they are read from the commits that have

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
-	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // The root is the last section of a snapshot. Numbers are unsigned varints unless noted:

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // Numbers are unsigned varints. Nodes and positions are zigzag varints of the distance from the previous one.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/anchor"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
 )
 
 // Across a horizon a deleted element cannot return: an undo inserts a copy, before the original's tombstone. The

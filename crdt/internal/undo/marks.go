@@ -10,8 +10,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
 	"github.com/p2pnode/p2pnode/crdt/internal/marker"
 	"github.com/p2pnode/p2pnode/crdt/internal/richtext"
+	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
-	"github.com/p2pnode/p2pnode/crdt/sequence"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
 )
 

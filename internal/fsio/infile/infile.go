@@ -17,7 +17,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/p2pnode/p2pnode/directio"
+	"github.com/p2pnode/p2pnode/internal/fsio/directio"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"os"
 
-	"github.com/p2pnode/p2pnode/directio"
+	"github.com/p2pnode/p2pnode/internal/fsio/directio"
 )
 
 const (

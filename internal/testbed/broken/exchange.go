@@ -18,18 +18,18 @@ func wantBugs() []Bug {
 		{
 			Name: "deadline-dropped", Doc: "a request to a silent peer never times out",
 			Edits: []Edit{{
-				"exchange/swap/stall.go",
+				"internal/exchange/swap/stall.go",
 				"m.now, len(r.assigned) > 0, func()",
 				"m.now, false, func()",
 			}},
-			Package: "exchange/swap", Test: "TestChaos",
+			Package: "internal/exchange/swap", Test: "TestChaos",
 			Shows: "has no deadline",
 		},
 		mixed(Bug{
 			Name: "want-not-retried", Doc: "requests to a disconnected peer go to no other",
 			Tries: 6,
 			Edits: []Edit{{
-				"exchange/swap/remote.go",
+				"internal/exchange/swap/remote.go",
 				"\tfor _, w := range inOrder(r.asked) {\n",
 				"\tfor _, w := range inOrder(nil) {\n",
 			}},
@@ -38,17 +38,17 @@ func wantBugs() []Bug {
 		{
 			Name: "have-for-ever", Doc: "a HAVE outlives a later DONT_HAVE",
 			Edits: []Edit{{
-				"exchange/swap/receive.go",
+				"internal/exchange/swap/receive.go",
 				"\tif a.promised {\n\t\ta.failures++\n\t\tm.penalise(r)\n\t}\n\tasked :=",
 				"\tif a.promised {\n\t\tw.note(r, m.now, saidHave)\n\t\tr.progress(m.now)\n\t\tm.release(w, r)\n\t\tm.requeue(w)\n\t\treturn\n\t}\n\tasked :=",
 			}},
-			Package: "exchange/swap", Test: "TestHaveTakenBack",
+			Package: "internal/exchange/swap", Test: "TestHaveTakenBack",
 			Shows: "asked again",
 		},
 		mixed(Bug{
 			Name: "cancel-lost", Doc: "no CANCEL is sent",
 			Edits: []Edit{{
-				"exchange/swap/want.go",
+				"internal/exchange/swap/want.go",
 				"\t\tif a.r != from && a.isOnWantlist() {\n\t\t\tm.cancel(a.r, w.cid, a.again)\n\t\t}\n\t\tw.forget(a.r)\n",
 				"\t\tw.forget(a.r)\n",
 			}},
@@ -57,18 +57,18 @@ func wantBugs() []Bug {
 		{
 			Name: "old-wantlist", Doc: "a reconnecting peer does not mark its wantlist as full",
 			Edits: []Edit{{
-				"exchange/swap/outbox.go",
+				"internal/exchange/swap/outbox.go",
 				"\tif s.Full {\n\t\tr.outbox.sentFull, r.outbox.needsFull = true, false\n\t\tm.queueFullWantlist(r)\n\t}\n",
 				"\tr.outbox.sentFull, r.outbox.needsFull, s.Full = true, false, false\n",
 			}},
-			Package: "exchange/swap", Test: "TestUnsentIsMadeUpFor",
+			Package: "internal/exchange/swap", Test: "TestUnsentIsMadeUpFor",
 			Shows: "the last message is",
 		},
 		mixed(Bug{
 			Name: "dial-never-forgotten", Doc: "a failed dial counts as pending for ever",
 			Seed: 4, Tries: 30,
 			Edits: []Edit{{
-				"exchange/swap/providers.go",
+				"internal/exchange/swap/providers.go",
 				"\tdelete(m.dials, e.Peer)\n\tfor",
 				"\tfor",
 			}},
@@ -89,7 +89,7 @@ func blockBugs() []Bug {
 					"func (b Block) Cid() cid.Cid { return b.cid }\n\nfunc (b Block) As(c cid.Cid) Block { return Block{cid: c, data: b.data} }\n",
 				},
 				{
-					"exchange/swap/receive.go",
+					"internal/exchange/swap/receive.go",
 					"\tw := m.wantFrom(r, b.Cid())\n\tif w == nil {\n\t\tif m.ended",
 					"\tw := m.wantFrom(r, b.Cid())\n\tif w == nil && len(r.assigned) == 1 {\n\t\tw = r.assigned[0]\n\t\tb = b.As(w.cid)\n\t}\n\tif w == nil {\n\t\tif m.ended",
 				},
@@ -131,11 +131,11 @@ func blockBugs() []Bug {
 		{
 			Name: "close-ignored", Doc: "a channel that is closed before it was answered stays open",
 			Edits: []Edit{{
-				"exchange/swarm/frames.go",
+				"internal/exchange/swarm/frames.go",
 				"l := r.byTheirs(f.Channel); l != nil {",
 				"l := r.byTheirs(f.Channel); l != nil && l.theirs.state == channelOpen {",
 			}},
-			Package: "exchange/swarm", Test: "TestCloseOfPendingChannel",
+			Package: "internal/exchange/swarm", Test: "TestCloseOfPendingChannel",
 			Shows: "still pending",
 		},
 	}

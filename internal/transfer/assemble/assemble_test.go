@@ -19,8 +19,8 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/unixfs/build"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // Blocks arrive unasked, in any order and in batches, at parts that hold other bytes.

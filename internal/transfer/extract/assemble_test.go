@@ -19,7 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 )
 
 func assembleInPlace(t *testing.T, r *transfertest.Receiver, root cid.Cid, out string, o Options) (Result, error) {

@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 )
 
 // An assembly is an update whose parts a node writes. Its methods are the steps of which the strategies consist.

@@ -7,8 +7,8 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/p2pnode/p2pnode/block"
-	disk "github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
+	disk "github.com/p2pnode/p2pnode/internal/fsio/volume"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 )
 

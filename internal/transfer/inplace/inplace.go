@@ -30,9 +30,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
-	"github.com/p2pnode/p2pnode/directio"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
+	"github.com/p2pnode/p2pnode/internal/fsio/directio"
 )
 
 // Options configure a Store. Copies and State are required.

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	disk "github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
+	disk "github.com/p2pnode/p2pnode/internal/fsio/volume"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	disk "github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	disk "github.com/p2pnode/p2pnode/internal/fsio/volume"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"

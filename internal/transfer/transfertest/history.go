@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	disk "github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	disk "github.com/p2pnode/p2pnode/internal/fsio/volume"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/unixfs/codec"
-	"github.com/p2pnode/p2pnode/unixfs/shard"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/shard"
 )
 
 // Kubo's defaults: a folder is sharded when its names and CIDs exceed plainSizeMax bytes.

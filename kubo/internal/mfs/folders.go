@@ -13,8 +13,8 @@ import (
 	"github.com/ipfs/boxo/ipld/merkledag"
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // editPath is edit for a change of one path, which it cleans.

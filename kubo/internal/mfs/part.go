@@ -9,7 +9,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 )
 
 var errNotUnixFS = errors.New("source must be a valid UnixFS (dag-pb or raw codec)")

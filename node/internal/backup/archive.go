@@ -16,11 +16,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
-	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
+	"github.com/p2pnode/p2pnode/internal/blockstore/segment"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
+	"github.com/p2pnode/p2pnode/internal/fsio/volume"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
 

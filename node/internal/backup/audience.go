@@ -9,9 +9,9 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // relabelledMax bounds the changed labels that wait in memory, to about 4 MB.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
 )
 
 // churn: peers come and go, with clocks that are wrong, while others add and fetch.

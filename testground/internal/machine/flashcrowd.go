@@ -7,7 +7,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 

@@ -3,7 +3,7 @@ package machine
 import (
 	"time"
 
-	"github.com/p2pnode/p2pnode/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
 )
 
 // freeRide: some peers download but hardly upload, or misbehave.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
 )
 
 // manyWants: small blocks by the thousand, in no order, from several holders.

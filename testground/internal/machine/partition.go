@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/p2pnode/p2pnode/exchange/exchangetest"
-	"github.com/p2pnode/p2pnode/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/swap"
 )
 
 // partition: the network splits in two, and heals.

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/p2pnode/p2pnode/exchange/exchangetest"
-	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/p2pnode/p2pnode/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
 )
 
 // slow: most of those who have a file are slow.

@@ -25,8 +25,8 @@ import (
 	"github.com/multiformats/go-multistream"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/p2pnode/p2pnode/dht/keyspace"
-	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/internal/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 )
 
 const (

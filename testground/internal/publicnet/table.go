@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/dht/keyspace"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/transport"
 
-	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 )
 
 // conn is a connection that began at a NIC, or ended there.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/marcopolo/simnet"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 const (

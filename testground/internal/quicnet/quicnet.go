@@ -24,8 +24,8 @@ import (
 
 	"github.com/marcopolo/simnet"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/internal/testbed/lastmile"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 // Options of a network. The zero value is one without delay.

@@ -15,7 +15,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	mh "github.com/multiformats/go-multihash"
 
-	"github.com/p2pnode/p2pnode/dht/prompt"
+	"github.com/p2pnode/p2pnode/testground/internal/rival/prompt"
 )
 
 // provider announces a block store's new blocks in the background. It is kad-dht's, with Kubo's settings.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/dht/keyspace"
 )
 
 // Kinds of garbage.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 )
 
 // TestShare: a peer alone has the uplink of the one that has it all; of two each gets half of

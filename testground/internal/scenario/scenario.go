@@ -22,7 +22,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/bitrate"
 	"github.com/p2pnode/p2pnode/internal/base/suggest"
-	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 )
 
 // TestExtremeLinks: a useless link carries no echo within ten seconds, and a poor or very fast one does.

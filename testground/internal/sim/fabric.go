@@ -7,7 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 
-	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/quicnet"
 )
 

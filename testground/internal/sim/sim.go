@@ -23,7 +23,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/p2pnode/p2pnode/testground/fabric"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/testground/internal/publicnet"
 	"github.com/p2pnode/p2pnode/testground/internal/wiretap"
 )

@@ -10,7 +10,7 @@ import (
 
 	ds "github.com/ipfs/go-datastore"
 
-	"github.com/p2pnode/p2pnode/dht/keyspace"
+	"github.com/p2pnode/p2pnode/internal/dht/keyspace"
 )
 
 const bucketSize = 20 // peers at each distance, as in Kademlia

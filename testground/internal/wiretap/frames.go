@@ -1,6 +1,6 @@
 package wiretap
 
-import "github.com/p2pnode/p2pnode/exchange/frame"
+import "github.com/p2pnode/p2pnode/internal/exchange/frame"
 
 // frameHead is how many bytes of a frame suffice to recognize a leaf.
 const frameHead = 32

@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
-	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // The base of a private document is encrypted, and the same on every replica. Its header is clear, so a keeper can

@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
-	"github.com/p2pnode/p2pnode/crdt/pack"
+	"github.com/p2pnode/p2pnode/internal/crdt/pack"
 )
 
 // Magic begins a snapshot of version 2. It holds decrypted content, but no key. Its sections between the embedded base

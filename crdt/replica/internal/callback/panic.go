@@ -59,7 +59,7 @@ func isUserPanic() bool {
 
 // documentPackages lists the packages that implement a document's state.
 func documentPackages() []string {
-	return []string{"crdt", "crdt/causal", "crdt/commit", "crdt/internal/horizon", "crdt/pack", "crdt/rope", "crdt/sequence"}
+	return []string{"crdt", "crdt/internal/causal", "crdt/commit", "crdt/internal/horizon", "internal/crdt/pack", "crdt/internal/rope", "crdt/internal/sequence"}
 }
 
 // packageOf returns the path of a function's package, relative to this module.

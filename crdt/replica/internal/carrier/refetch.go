@@ -13,7 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/candidate"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 )
 
 // pullWhole requests a member's whole history, and yields its sections until take returns false.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 

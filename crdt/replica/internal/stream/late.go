@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 )
 
 // lateTime is how long a server may work on a request in silence.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 )
 
 func TestVerifiedHeadVouchesForNoOther(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/car"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/node/internal/access"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // batchSize is how many bytes of an archive are stored at a time.

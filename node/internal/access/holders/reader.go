@@ -17,9 +17,9 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/outage"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // endedTicketsMax limits the retries of one block after its ticket turns out to have ended. Each share of the same

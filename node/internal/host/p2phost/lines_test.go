@@ -28,8 +28,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 func virtualHost(t *testing.T, options ...libp2p.Option) host.Host {

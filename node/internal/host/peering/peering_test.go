@@ -24,9 +24,9 @@ import (
 	madns "github.com/multiformats/go-multiaddr-dns"
 
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/host/peering"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 // refused is the cause of a refusal in the fabric, whose errors are not those of a system.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/binread"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 )
 
 var errMiscounted = errors.New("the reference counts disagree with the stored blocks")

@@ -18,7 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 )
 
 // world is a store of DAGs, in which each node links to earlier blocks.

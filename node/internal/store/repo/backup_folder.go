@@ -9,9 +9,9 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/fsio/dirlock"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/volume"
 )
 
 // A backup is a repo with these additional files, which package backup describes. They are removed when it is

@@ -15,10 +15,10 @@ import (
 
 	ds "github.com/ipfs/go-datastore"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/index"
-	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
+	"github.com/p2pnode/p2pnode/internal/blockstore/index"
 	"github.com/p2pnode/p2pnode/internal/fsio/dirlock"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
+	"github.com/p2pnode/p2pnode/internal/fsio/volume"
 )
 
 // Prefixes of temporary folders that may hold a state. A number follows.

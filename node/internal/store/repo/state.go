@@ -8,8 +8,8 @@ import (
 
 	ds "github.com/ipfs/go-datastore"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/stall"
+	"github.com/p2pnode/p2pnode/internal/fsio/volume"
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
 

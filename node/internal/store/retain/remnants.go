@@ -9,7 +9,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
-	"github.com/p2pnode/p2pnode/blockstore/disk/segment"
+	"github.com/p2pnode/p2pnode/internal/blockstore/segment"
 )
 
 // scanSizeMax is how many bytes of segments are worth reading for the answer about one block. The callers' records of

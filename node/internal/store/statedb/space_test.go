@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/volume"
 	"github.com/p2pnode/p2pnode/internal/base/stall"
 	"github.com/p2pnode/p2pnode/internal/fsio/failstop"
+	"github.com/p2pnode/p2pnode/internal/fsio/volume"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 

@@ -27,8 +27,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk/badgerdb"
 	"github.com/p2pnode/p2pnode/internal/base/stall"
+	"github.com/p2pnode/p2pnode/internal/blockstore/badgerdb"
 	"github.com/p2pnode/p2pnode/internal/fsio/failstop"
 	"github.com/p2pnode/p2pnode/internal/fsio/markfile"
 )

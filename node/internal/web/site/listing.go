@@ -18,8 +18,8 @@ import (
 	"github.com/p2pnode/p2pnode/internal/content/denylist"
 	"github.com/p2pnode/p2pnode/internal/content/webfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/archive"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/unixfs"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/transfer/archive"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/unixfs"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // The records follow PKWARE's APPNOTE.TXT, section 4.3:

@@ -10,8 +10,8 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 // inWorld runs f on a simulated network, in virtual time.

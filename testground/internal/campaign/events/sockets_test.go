@@ -24,9 +24,9 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/internal/net/handshake"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 var sockets = flag.String("events.sockets", "", "run the matrix over real `tcp or quic` sockets in network namespaces; needs root")

@@ -14,10 +14,10 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // The files are tiny, yet have three levels: a root, two inner nodes and six leaves.

@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"os"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 // holdings is the model of a repo, or of a backup.

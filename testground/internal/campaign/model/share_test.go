@@ -15,8 +15,8 @@ import (
 	"github.com/ipfs/go-cid"
 
 	tickets "github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 const (

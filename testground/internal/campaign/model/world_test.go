@@ -13,8 +13,8 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/node"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 // Durations are virtual, so load cannot use them up.

@@ -29,8 +29,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/node/internal/store/refcount"
-	"github.com/p2pnode/p2pnode/unixfs/codec"
 )
 
 // Options says how to open Labels. Fields without a default are required.

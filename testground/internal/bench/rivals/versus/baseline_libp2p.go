@@ -15,7 +15,7 @@ import (
 	id "github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/p2pnode/p2pnode/directio"
+	"github.com/p2pnode/p2pnode/internal/fsio/directio"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 )
 

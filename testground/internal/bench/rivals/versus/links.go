@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
-	"github.com/p2pnode/p2pnode/testground/fabric"
 )
 
 const (
