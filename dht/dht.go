@@ -125,10 +125,6 @@ type Options struct {
 	Refuse func(peer.ID) bool
 	// OnFault is called with the sender of each malformed message. It must not block. It may be nil.
 	OnFault func(peer.ID, FaultKind)
-	// Fault is like OnFault, without the kind.
-	//
-	// Deprecated: Use OnFault.
-	Fault func(peer.ID)
 	// BehindRouter reports whether the node is behind NAT with a small connection table, as on a
 	// home router. Refreshes and reprovides then dial slowly: see Unhurried. It must not block. nil
 	// means never.
@@ -197,7 +193,9 @@ func New(h host.Host, o Options) (*DHT, error) {
 	if o.Refuse == nil {
 		o.Refuse = func(peer.ID) bool { return false }
 	}
-	o.OnFault = fault.Tee(o.OnFault, fault.Only(fault.DHTMalformed, o.Fault))
+	if o.OnFault == nil {
+		o.OnFault = fault.Ignore
+	}
 	if o.BehindRouter == nil {
 		o.BehindRouter = func() bool { return false }
 	}

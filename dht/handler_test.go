@@ -36,7 +36,7 @@ func TestMalformedMessages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inLab(t, func(t *testing.T, l *lab) {
 				var f faultList
-				n, h := l.start(nil, dht.Options{Fault: f.add}), l.host(nil)
+				n, h := l.start(nil, dht.Options{OnFault: f.add}), l.host(nil)
 				defer h.Close()
 				if err := h.Connect(t.Context(), n.info()); err != nil {
 					t.Fatal(err)
@@ -63,7 +63,7 @@ func TestMalformedMessages(t *testing.T) {
 			h := l.host(nil)
 			defer h.Close()
 			h.SetStreamHandler("/p2pnode/kad/1.0.0", func(s network.Stream) { _, _ = s.Write(garbage) })
-			l.start(nil, dht.Options{Fault: f.add, Bootstrap: []peer.AddrInfo{{ID: h.ID(), Addrs: h.Addrs()}}})
+			l.start(nil, dht.Options{OnFault: f.add, Bootstrap: []peer.AddrInfo{{ID: h.ID(), Addrs: h.Addrs()}}})
 			time.Sleep(time.Second)
 			if !slices.Contains(f.list(), h.ID()) {
 				t.Error("nobody is told of a malformed answer")
@@ -79,7 +79,7 @@ func TestHugeAnswer(t *testing.T) {
 		defer h.Close()
 		var asked faultList
 		h.SetStreamHandler("/p2pnode/kad/1.0.0", func(s network.Stream) {
-			asked.add(s.Conn().RemotePeer())
+			asked.add(s.Conn().RemotePeer(), 0)
 			_, _ = s.Write(binary.AppendUvarint(nil, 1<<31))
 		})
 		n := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{{ID: h.ID(), Addrs: h.Addrs()}}})
@@ -96,7 +96,7 @@ type faultList struct {
 	peers []peer.ID
 }
 
-func (f *faultList) add(p peer.ID) {
+func (f *faultList) add(p peer.ID, _ dht.FaultKind) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.peers = append(f.peers, p)

@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -34,7 +35,7 @@ type guarded struct {
 
 func guard(w *world, o exchange.Options) *guarded {
 	g := &guarded{Host: w.host(10*mbit, 100*mbit), store: blockstore.NewMem()}
-	o.Store, o.Judge, o.MayServe = g.store, &g.judge, func(p peer.ID, _ cid.Cid) bool { return g.may(p) }
+	o.Store, o.OnFault, o.MayServe = g.store, g.judge.Report, func(p peer.ID, _ cid.Cid) bool { return g.may(p) }
 	g.x = w.run(g.Host, o)
 	return g
 }
@@ -167,7 +168,7 @@ func TestLostPermission(t *testing.T) {
 			if took := time.Since(began); took > 5*time.Second {
 				w.t.Errorf("the rest took %v", took)
 			}
-			for _, f := range []exchange.Fault{exchange.FaultJunk, exchange.FaultStall, exchange.FaultFrame, exchange.FaultNodes} {
+			for _, f := range []fault.Kind{fault.ExchangeJunk, fault.ExchangeStall, fault.ExchangeFrame, fault.ExchangeNodes} {
 				if g.judge.count(f)+seed.judge.count(f) > 0 {
 					w.t.Errorf("%q was reported", f)
 				}

@@ -19,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // boxo runs the reference implementation on h.
@@ -223,7 +224,7 @@ func TestBoxoIsHonest(t *testing.T) {
 		theirs, j := blockstore.NewMem(), &judge{}
 		cids := fill(t, theirs, 200, 64<<10)
 		h := w.host(20*mbit, 20*mbit)
-		x := w.run(h, exchange.Options{Store: blockstore.NewMem(), Links: linksOf, Judge: j})
+		x := w.run(h, exchange.Options{Store: blockstore.NewMem(), Links: linksOf, OnFault: j.Report})
 		var seeds []host.Host
 		for range 3 {
 			seed, store := w.host(10*mbit, 10*mbit), boxoStore()
@@ -254,7 +255,7 @@ func TestBoxoIsHonest(t *testing.T) {
 		if s := x.Stats(); s.BytesIn == 0 || s.DupBytes == 0 {
 			t.Errorf("nothing came late: %+v", s.Stats)
 		}
-		for _, f := range []exchange.Fault{exchange.FaultJunk, exchange.FaultMalformed} {
+		for _, f := range []fault.Kind{fault.ExchangeJunk, fault.ExchangeMalformed} {
 			if n := j.count(f); n > 0 {
 				t.Errorf("%s: %d times", f, n)
 			}

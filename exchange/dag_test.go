@@ -53,7 +53,7 @@ func fetch(ctx context.Context, t testing.TB, x *exchange.Exchange, store blocks
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s := x.Session(ctx)
-	s.Fetch(root, exchange.Rarest)
+	s.FetchDAG(root, exchange.FetchOptions{})
 	todo := []cid.Cid{root}
 	for len(todo) > 0 {
 		c := todo[0]
@@ -147,11 +147,11 @@ func TestSimReaderFirst(t *testing.T) {
 		synctest.Wait()
 		background, cancel := context.WithCancel(w.ctx)
 		defer cancel()
-		x.Session(background).Fetch(large, exchange.Rarest)
+		x.Session(background).FetchDAG(large, exchange.FetchOptions{})
 		time.Sleep(5 * time.Second)
 		before, began := x.Stats().Swarm.BytesIn, time.Now()
 		s := x.Session(w.ctx)
-		s.Fetch(small, exchange.Forward)
+		s.FetchDAG(small, exchange.FetchOptions{Sequential: true})
 		for _, c := range append([]cid.Cid{small}, leavesOf(t, store, small)...) {
 			if _, err := s.Get(w.ctx, c); err != nil {
 				t.Fatal(err)
@@ -183,7 +183,7 @@ func TestSimParts(t *testing.T) {
 		synctest.Wait()
 		leaves := leavesOf(t, store, root)
 		s := x.Session(w.ctx)
-		s.Fetch(root, exchange.Parts)
+		s.FetchDAG(root, exchange.FetchOptions{OnDemand: true})
 		s.Prefetch(w.ctx, leaves[41])
 		for _, c := range []cid.Cid{root, leaves[40], leaves[3], leaves[41]} {
 			if _, err := s.Get(w.ctx, c); err != nil {

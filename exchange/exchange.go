@@ -135,10 +135,6 @@ type Options struct {
 	OnFault func(peer.ID, FaultKind)
 	// Score returns a peer's score. Peers below 0 are asked last. It must not block. Default: 0.
 	Score func(peer.ID) float64
-	// Judge hears of faults too, and stands in for a nil Score.
-	//
-	// Deprecated: Use OnFault and Score.
-	Judge Judge
 	// Ban is called for a peer that sent data that no honest peer sends, and decides whether to disconnect and ban
 	// it. It must not block. Default: a one-hour ban.
 	Ban func(peer.ID)
@@ -217,6 +213,12 @@ func New(h host.Host, o Options) *Exchange {
 		o.Store = emptyStore{}
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	if o.OnFault == nil {
+		o.OnFault = fault.Ignore
+	}
+	if o.Score == nil {
+		o.Score = func(peer.ID) float64 { return 0 }
+	}
 	if o.UnsavedSizeMax <= 0 {
 		o.UnsavedSizeMax = memsize.Fit(16<<20 + int64(block.BatchSize()/2)<<20)
 	}
@@ -312,6 +314,12 @@ func (x *Exchange) wait() {
 	x.closing = true
 	x.mu.Unlock()
 	x.tasks.Wait()
+}
+
+// report logs a fault and passes it on.
+func (x *Exchange) report(p peer.ID, k fault.Kind) {
+	x.log.Debug("peer misbehaves", "peer", p, "fault", k.String())
+	x.o.OnFault(p, k)
 }
 
 // post sends the loop an input. It fails when the exchange has stopped or ctx has ended.

@@ -65,13 +65,6 @@ func (d *driver) endNodeWaits() {
 	}
 }
 
-// Fetch is FetchDAG with its options given as an Order and stops.
-//
-// Deprecated: Use [Session.FetchDAG].
-func (s *Session) Fetch(root cid.Cid, o Order, stops ...cid.Cid) {
-	s.FetchDAG(root, FetchOptions{Sequential: o == Forward, OnDemand: o == Parts, Stops: stops})
-}
-
 // StopsMax is the limit of FetchOptions.Stops.
 const StopsMax = frame.StopsMax
 

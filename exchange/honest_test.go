@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // helia behaves as @helia/bitswap does. It speaks bitswap 1.2 only, asks once for each block,
@@ -195,7 +196,7 @@ func TestStaleWants(t *testing.T) {
 func TestLongLists(t *testing.T) {
 	j, store, h := &judge{}, blockstore.NewMem(), loopback(t)
 	cids := fill(t, store, 45_000, 10)
-	run(t, h, exchange.Options{Store: store, Judge: j})
+	run(t, h, exchange.Options{Store: store, OnFault: j.Report})
 	p := newHelia(t, loopback(t), h)
 	var m wire.Message
 	for _, c := range cids {
@@ -204,7 +205,7 @@ func TestLongLists(t *testing.T) {
 	p.send(&m)
 	p.ask(true, cids...)
 	p.await(cids...)
-	if n := j.count(exchange.FaultMalformed) + j.count(exchange.FaultFlood); n > 0 {
+	if n := j.count(fault.ExchangeMalformed) + j.count(fault.ExchangeFlood); n > 0 {
 		t.Errorf("%d faults", n)
 	}
 }
@@ -213,10 +214,10 @@ func TestLongLists(t *testing.T) {
 func TestSlowSender(t *testing.T) {
 	inWorld(t, 40*time.Millisecond, func(w *world) {
 		j, h := &judge{}, w.host(100*mbit, 100*mbit)
-		w.run(h, exchange.Options{Judge: j})
+		w.run(h, exchange.Options{OnFault: j.Report})
 		s := open(t, w.host(100*mbit, 100*mbit), h)
 		m := wire.Message{Payloads: []wire.Payload{{Prefix: fill(t, blockstore.NewMem(), 1, 1)[0].Prefix(), Data: make([]byte, 1<<20)}}}
-		if err := wire.NewWriter(trickle{s}, wire.Protocol120).Write(&m); err != nil || j.count(exchange.FaultSlow) > 0 {
+		if err := wire.NewWriter(trickle{s}, wire.Protocol120).Write(&m); err != nil || j.count(fault.ExchangeSlow) > 0 {
 			t.Errorf("cut off: %v", err)
 		}
 	})
@@ -237,7 +238,7 @@ func (s trickle) Write(p []byte) (n int, err error) {
 func TestManyCodecs(t *testing.T) {
 	inWorld(t, 40*time.Millisecond, func(w *world) {
 		j, store, h := &judge{}, blockstore.NewMem(), w.host(100*mbit, 100*mbit)
-		x := w.run(h, exchange.Options{Judge: j})
+		x := w.run(h, exchange.Options{OnFault: j.Report})
 		connect(t, h, w.seed(100*mbit, 100*mbit, store))
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(w.ctx, time.Minute)
@@ -251,7 +252,7 @@ func TestManyCodecs(t *testing.T) {
 			})
 		}
 		gets.Wait()
-		if n := j.count(exchange.FaultJunk); n > 0 {
+		if n := j.count(fault.ExchangeJunk); n > 0 {
 			t.Errorf("%d answers were taken for junk", n)
 		}
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
@@ -43,23 +44,22 @@ func waitFor(t testing.TB, cond func() bool) {
 // judge keeps what is reported to it.
 type judge struct {
 	mu     sync.Mutex
-	faults map[exchange.Fault]int
-	told   chan exchange.Fault // gets each report, if it is not nil
+	faults map[fault.Kind]int
+	told   chan fault.Kind // gets each report, if it is not nil
 }
 
-func (j *judge) Score(peer.ID) float64 { return 0 }
-func (j *judge) Report(_ peer.ID, f exchange.Fault) {
+func (j *judge) Report(_ peer.ID, f fault.Kind) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.faults == nil {
-		j.faults = make(map[exchange.Fault]int)
+		j.faults = make(map[fault.Kind]int)
 	}
 	j.faults[f]++
 	if j.told != nil {
 		j.told <- f
 	}
 }
-func (j *judge) count(f exchange.Fault) int {
+func (j *judge) count(f fault.Kind) int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.faults[f]
@@ -78,13 +78,13 @@ func open(t testing.TB, from, to host.Host) network.Stream {
 func TestMalformedMessageEndsTheStream(t *testing.T) {
 	j := &judge{}
 	h, evil := loopback(t), loopback(t)
-	run(t, h, exchange.Options{Judge: j})
+	run(t, h, exchange.Options{OnFault: j.Report})
 	for _, in := range [][]byte{{3, 0xff, 0xff, 0xff}, binary.AppendUvarint(nil, 1<<40), {2, 0x0a, 200}} {
 		s := open(t, evil, h)
 		s.Write(in)
 		waitReset(t, s)
 	}
-	if n := j.count(exchange.FaultMalformed); n != 3 {
+	if n := j.count(fault.ExchangeMalformed); n != 3 {
 		t.Errorf("%d faults were reported", n)
 	}
 	large := &wire.Message{Payloads: []wire.Payload{{Prefix: cid.Prefix{Version: 1, Codec: cid.Raw, MhType: 0x12, MhLength: 32}, Data: make([]byte, block.SizeMax+1)}}}
@@ -93,7 +93,7 @@ func TestMalformedMessageEndsTheStream(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitReset(t, s)
-	if n := j.count(exchange.FaultMalformed); n != 3 {
+	if n := j.count(fault.ExchangeMalformed); n != 3 {
 		t.Error("that others have larger blocks is held against them")
 	}
 }
@@ -110,7 +110,7 @@ func TestSlowLoris(t *testing.T) {
 	inWorld(t, 50*time.Millisecond, func(w *world) {
 		j := &judge{}
 		h, evil := w.host(100*mbit, 100*mbit), w.host(100*mbit, 100*mbit)
-		w.run(h, exchange.Options{Judge: j})
+		w.run(h, exchange.Options{OnFault: j.Report})
 		idle, slow := open(t, evil, h), open(t, evil, h)
 		idle.Write([]byte{0}) // an empty message
 		slow.Write(binary.AppendUvarint(nil, 1<<20))
@@ -124,8 +124,8 @@ func TestSlowLoris(t *testing.T) {
 				t.Fatal("still reading")
 			}
 		}
-		if d := time.Since(began); d > 15*time.Second || j.count(exchange.FaultSlow) != 1 {
-			t.Errorf("cut off after %v, %d faults", d, j.count(exchange.FaultSlow))
+		if d := time.Since(began); d > 15*time.Second || j.count(fault.ExchangeSlow) != 1 {
+			t.Errorf("cut off after %v, %d faults", d, j.count(fault.ExchangeSlow))
 		}
 		if _, err := idle.Write([]byte{0}); err != nil {
 			t.Errorf("the idle stream was cut: %v", err)
@@ -203,7 +203,7 @@ func TestCorruptPeerIsBanned(t *testing.T) {
 	store, junk := blockstore.NewMem(), blockstore.NewMem()
 	cids := fill(t, store, 30, 10000)
 	fill(t, junk, 1, 1)
-	x := run(t, h, exchange.Options{Store: blockstore.NewMem(), Judge: j})
+	x := run(t, h, exchange.Options{Store: blockstore.NewMem(), OnFault: j.Report})
 	answering(t, evil, func(e wire.Entry) *wire.Payload {
 		return &wire.Payload{Prefix: e.Cid.Prefix(), Data: []byte("not " + e.Cid.String())}
 	})
@@ -220,7 +220,7 @@ func TestCorruptPeerIsBanned(t *testing.T) {
 		defer close(banned)
 		waitFor(t, func() bool { return h.Network().Connectedness(evil.ID()) != network.Connected })
 	}()
-	if j.count(exchange.FaultJunk) < 3 {
+	if j.count(fault.ExchangeJunk) < 3 {
 		t.Errorf("faults: %v", j.faults)
 	}
 }
@@ -332,7 +332,7 @@ func TestLateBlock(t *testing.T) {
 		cids := fill(t, store, 6, 1000)
 		unasked := cids[5]
 		h, slow := w.host(100*mbit, 100*mbit), w.host(100*mbit, 100*mbit)
-		x := w.run(h, exchange.Options{Judge: j})
+		x := w.run(h, exchange.Options{OnFault: j.Report})
 		answering(t, slow, func(wire.Entry) *wire.Payload { return nil })
 		connect(t, h, slow)
 		synctest.Wait()
@@ -362,10 +362,10 @@ func TestLateBlock(t *testing.T) {
 		for _, c := range cids[:5] {
 			send(c)
 		}
-		if n := j.count(exchange.FaultJunk); n > 0 {
+		if n := j.count(fault.ExchangeJunk); n > 0 {
 			t.Errorf("%d late blocks are taken for junk", n)
 		}
-		if send(unasked); j.count(exchange.FaultJunk) != 1 {
+		if send(unasked); j.count(fault.ExchangeJunk) != 1 {
 			t.Error("a block that nobody asked for is not")
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 const largeLeaf = 1 << 20
@@ -56,11 +57,11 @@ func (r restlessRoute) Overtaken(left int) bool {
 
 func TestAnOvertakenWriteArrivesOnceAndIsNoFault(t *testing.T) {
 	inWorld(t, 20*time.Millisecond, func(w *world) {
-		store, paths, j := blockstore.NewMem(), new(restless), &judge{told: make(chan exchange.Fault, 100)}
+		store, paths, j := blockstore.NewMem(), new(restless), &judge{told: make(chan fault.Kind, 100)}
 		root, leaves := fileOf(t, store, 8, largeLeaf)
 		seed, h := w.host(100*mbit, 100*mbit), w.host(100*mbit, 100*mbit)
 		w.run(seed, exchange.Options{Store: store, Links: linksOf, Paths: paths})
-		x := w.run(h, exchange.Options{Links: linksOf, Judge: j})
+		x := w.run(h, exchange.Options{Links: linksOf, OnFault: j.Report})
 		connect(t, h, seed)
 		time.Sleep(time.Second) // of virtual time, in which both become members
 		s := x.Session(w.ctx)

@@ -69,7 +69,7 @@ func (c crowd) run(t *testing.T) *crowdResult {
 		root := file(t, store, 1, c.size, c.chunk)
 		var hosts []host.Host
 		add := func(s blockstore.Store, l exchange.Limits) *exchange.Exchange {
-			o := exchange.Options{Store: s, Limits: l, Judge: &r.judge}
+			o := exchange.Options{Store: s, Limits: l, OnFault: r.judge.Report}
 			if c.swarm {
 				o.Links = linksOf
 			}

@@ -86,7 +86,7 @@ func TestReconnectFetchesOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 			s := x.Session(w.ctx)
-			s.Fetch(root, exchange.Forward)
+			s.FetchDAG(root, exchange.FetchOptions{Sequential: true})
 			b, err := s.Get(w.ctx, root)
 			if err != nil {
 				t.Fatal(err)

@@ -81,7 +81,7 @@ func (d *driver) refresh(ctx context.Context, p peer.ID) {
 		e := swap.PeerUp{Peer: p, RTT: x.firstRTT(p), Near: x.allConns(p, x.isNear)}
 		e.Caps = swap.Caps{BlocksOnly: version != wire.Protocol120, AsksOnce: x.asksOnce(p)}
 		e.Preferred = x.prefers(p)
-		e.Score = x.score(p)
+		e.Score = x.o.Score(p)
 		d.stepSwap(ctx, e)
 	}
 

@@ -38,9 +38,9 @@ func TestCrossedRestartsEnd(t *testing.T) {
 					connect(t, bobsHost, annsHost)
 
 					// No block is asked for by its CID, since bitswap would then stand in for the swarm.
-					ann.Session(w.ctx).Fetch(bobsFile, exchange.Rarest)
+					ann.Session(w.ctx).FetchDAG(bobsFile, exchange.FetchOptions{})
 					if mutual {
-						bob.Session(w.ctx).Fetch(annsFile, exchange.Rarest)
+						bob.Session(w.ctx).FetchDAG(annsFile, exchange.FetchOptions{})
 					}
 					time.AfterFunc(after, func() { ann.Rejoin(w.ctx, bobsHost.ID()) })
 					time.Sleep(patience)
@@ -75,7 +75,7 @@ func TestRestartOfAnUnheardPeerIsNoticed(t *testing.T) {
 		// As with a ticket, the seed is known to have the file, so its answer is awaited through stalls.
 		session := x.Session(w.ctx)
 		session.Restrict(func(p peer.ID) bool { return p == seedsHost.ID() })
-		session.Fetch(root, exchange.Rarest)
+		session.FetchDAG(root, exchange.FetchOptions{})
 		time.AfterFunc(time.Until(myHost.until), func() { seed.Rejoin(w.ctx, myHost.ID()) })
 		time.Sleep(patience)
 

@@ -25,6 +25,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 )
@@ -53,7 +54,7 @@ func onBadLine(t *testing.T, rtt time.Duration, f func(l *badLine)) {
 	inWorldOf(t, latency, func(w *world) {
 		l.world, l.theirs, l.own = w, blockstore.NewMem(), blockstore.NewMem()
 		l.receiver = w.host(mbit, 10*mbit, libp2p.BandwidthReporter(counter{size: &l.arrived}))
-		l.judge = &judge{told: make(chan exchange.Fault, 1000)}
+		l.judge = &judge{told: make(chan fault.Kind, 1000)}
 		f(l)
 	})
 }
@@ -70,7 +71,7 @@ func (counter) LogRecvMessageStream(int64, protocol.ID, peer.ID) {}
 func (counter) LogSentMessageStream(int64, protocol.ID, peer.ID) {}
 
 func (l *badLine) start(o exchange.Options) {
-	o.Store, o.Links, o.Judge = l.own, linksOf, l.judge
+	o.Store, o.Links, o.OnFault = l.own, linksOf, l.judge.Report
 	l.x = l.run(l.receiver, o)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 )
 
@@ -154,7 +155,7 @@ func TestPrivateCodec(t *testing.T) {
 		if end := hear[frame.End](p); end.Reason != frame.EndUnknown {
 			t.Errorf("got %+v", end)
 		}
-		if n := j.count(exchange.FaultMalformed); n != 0 {
+		if n := j.count(fault.ExchangeMalformed); n != 0 {
 			t.Errorf("%d reports", n)
 		}
 	})

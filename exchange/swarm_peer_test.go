@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 )
@@ -136,8 +137,8 @@ func fetching(ctx context.Context, x *exchange.Exchange, root, c cid.Cid) <-chan
 // swarmTest has a scripted peer and an exchange that has nothing.
 func swarmTest(t *testing.T, f func(w *world, p *scripted, x *exchange.Exchange, h host.Host, j *judge)) {
 	inWorld(t, 20*time.Millisecond, func(w *world) {
-		h, j := w.host(100*mbit, 100*mbit), &judge{told: make(chan exchange.Fault, 100)}
-		x := w.run(h, exchange.Options{Links: linksOf, Judge: j})
+		h, j := w.host(100*mbit, 100*mbit), &judge{told: make(chan fault.Kind, 100)}
+		x := w.run(h, exchange.Options{Links: linksOf, OnFault: j.Report})
 		f(w, play(w, h), x, h, j)
 	})
 }
@@ -203,26 +204,26 @@ func TestStoredLeavesAreNotPushed(t *testing.T) {
 func TestMemberLies(t *testing.T) {
 	for _, c := range []struct {
 		what  string
-		fault exchange.Fault
+		fault fault.Kind
 		lie   func(p *scripted, open frame.Open, root block.Block, leaves []block.Block)
 	}{
-		{"another node", "wrong nodes", func(p *scripted, open frame.Open, _ block.Block, leaves []block.Block) {
+		{"another node", fault.ExchangeNodes, func(p *scripted, open frame.Open, _ block.Block, leaves []block.Block) {
 			p.say(p.data, frame.Nodes{Channel: open.Channel, Items: []frame.Item{{Data: leaves[0].RawData()}}})
 		}},
-		{"too many nodes", "wrong nodes", func(p *scripted, open frame.Open, root block.Block, _ []block.Block) {
+		{"too many nodes", fault.ExchangeNodes, func(p *scripted, open frame.Open, root block.Block, _ []block.Block) {
 			p.say(p.data, frame.Nodes{Channel: open.Channel, Items: []frame.Item{{Data: root.RawData()}, {Data: root.RawData()}}})
 		}},
-		{"leaves without end", "wrong nodes", func(p *scripted, open frame.Open, _ block.Block, _ []block.Block) {
+		{"leaves without end", fault.ExchangeNodes, func(p *scripted, open frame.Open, _ block.Block, _ []block.Block) {
 			p.say(p.data, frame.Nodes{Channel: open.Channel, Items: []frame.Item{{Leaves: 1 << 29}}})
 		}},
-		{"wrong counts", "wrong nodes", func(p *scripted, open frame.Open, root block.Block, _ []block.Block) {
+		{"wrong counts", fault.ExchangeNodes, func(p *scripted, open frame.Open, root block.Block, _ []block.Block) {
 			p.say(p.data, frame.Nodes{Channel: open.Channel, Items: []frame.Item{{Data: root.RawData()}}},
 				frame.Index{Channel: open.Channel, Nodes: 1, Leaves: 4})
 		}},
-		{"an end before the end", "wrong nodes", func(p *scripted, open frame.Open, _ block.Block, _ []block.Block) {
+		{"an end before the end", fault.ExchangeNodes, func(p *scripted, open frame.Open, _ block.Block, _ []block.Block) {
 			p.say(p.data, frame.Index{Channel: open.Channel})
 		}},
-		{"another leaf", "corrupt leaf", func(p *scripted, open frame.Open, root block.Block, leaves []block.Block) {
+		{"another leaf", fault.ExchangeLeaf, func(p *scripted, open frame.Open, root block.Block, leaves []block.Block) {
 			p.say(p.data, frame.Nodes{Channel: open.Channel, Items: []frame.Item{{Data: root.RawData()}}},
 				frame.Index{Channel: open.Channel, Nodes: 1, Leaves: 3, Pushed: 1},
 				frame.Block{Channel: open.Channel, Number: 0, Data: leaves[1].RawData()})

@@ -17,7 +17,7 @@ import (
 func TestMessagesShareNoBytes(t *testing.T) {
 	spoil := func(_ context.Context, m gossip.Message) gossip.Verdict { clear(m.Data); return gossip.Accept }
 	a, hostA := start(t, gossip.Options{})
-	b, hostB := start(t, gossip.Options{Invalid: func(peer.ID) { t.Error("an honest peer is blamed") }})
+	b, hostB := start(t, gossip.Options{OnFault: func(peer.ID, gossip.FaultKind) { t.Error("an honest peer is blamed") }})
 	topic, own := join(t, a, "readings", spoil)
 	other, first := join(t, b, "readings", spoil)
 	second, err := other.Subscribe()

@@ -109,10 +109,6 @@ type Options struct {
 	// message that the Validator rejects. Forwarders of rejected messages are not reported: their
 	// Validator may differ. It must not block or call this package. It may be nil.
 	OnFault func(peer.ID, FaultKind)
-	// Invalid is like OnFault, without the kind.
-	//
-	// Deprecated: Use OnFault.
-	Invalid func(peer.ID)
 	// Store remembers each topic's members, to find them after a restart. Its batches must be
 	// atomic, and durable once committed and synced. nil means memory.
 	Store ds.Batching
@@ -176,8 +172,11 @@ func New(h host.Host, o Options) (*Gossip, error) {
 	if o.Store == nil {
 		o.Store = dssync.MutexWrap(ds.NewMapDatastore())
 	}
+	if o.OnFault == nil {
+		o.OnFault = fault.Ignore
+	}
 	prefix := "/p2pnode/" + o.Network + "/"
-	y := newTracer(prefix, fault.Tee(o.OnFault, fault.Only(fault.GossipInvalid, o.Invalid)))
+	y := newTracer(prefix, o.OnFault)
 	y.announcer = newAnnouncer(h, y)
 	return &Gossip{
 		host:       h,

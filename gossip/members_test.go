@@ -17,6 +17,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/gossip/internal/discovery"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // subscribe has a peer say that it is in a topic, or not.
@@ -31,7 +32,7 @@ func subscribe(t *testing.T, y *tracer, p peer.ID, topic string, in bool) {
 // topic with many members nobody is missed much.
 func TestLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		y := newTracer("/n/", nil)
+		y := newTracer("/n/", fault.Ignore)
 		for _, topic := range []string{"/n/here", "/n/many", "/n/left"} {
 			y.enter(topic)
 		}
@@ -169,7 +170,7 @@ func FuzzPage(f *testing.F) {
 
 // Every member of a document is introduced, so noting all the others each time would be quadratic.
 func TestEnteringAgainNotesNobody(t *testing.T) {
-	y := newTracer("", nil)
+	y := newTracer("", fault.Ignore)
 	y.OnNewOutboundStream("member", "")
 	y.peers["member"].topics["news"] = membership{}
 	for _, want := range []int{1, 0} {

@@ -23,8 +23,8 @@ const peersMax = 8192
 // discoverer (presence.go), and bounds how many topics each peer can make this one remember. pubsub's own filter
 // bounds only how many one RPC can name.
 type tracer struct {
-	prefix    string     // of this network's topics; those of other networks are ignored
-	onFault   fault.Func // may be nil
+	prefix    string // of this network's topics; those of other networks are ignored
+	onFault   fault.Func
 	announcer *announcer
 
 	delivered, duplicate, rejected, undelivered, unsent atomic.Uint64
@@ -182,7 +182,7 @@ func (y *tracer) DeliverMessage(m *pubsub.Message) {
 // RejectMessage counts, and reports the sender if it is certainly at fault: see Options.OnFault.
 func (y *tracer) RejectMessage(m *pubsub.Message, reason string) {
 	y.rejected.Add(1)
-	if y.onFault == nil || m.Local {
+	if m.Local {
 		return
 	}
 	switch reason {

@@ -151,7 +151,7 @@ func (f *fixture) receiver(ctx context.Context, name string) any {
 		"gossip.SizeError": &gossip.SizeError{}, "gossip.TopicError": &gossip.TopicError{},
 		"replica.DamagedError": &replica.DamagedError{}, "replica.StatusError": &replica.StatusError{},
 		"replica.UnsentError": &replica.UnsentError{},
-		"replica.Fault":       new(replica.FaultForked), "replica.Ticket": &replica.Ticket{}, "replica.RecoveryKey": &replica.RecoveryKey{},
+		"replica.Ticket":      &replica.Ticket{}, "replica.RecoveryKey": &replica.RecoveryKey{},
 	}[name]
 }
 

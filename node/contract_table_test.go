@@ -272,7 +272,6 @@ var baseMethods = []method{
 
 	{"replica.DamagedError.Error", 0, nil},
 	{"replica.DamagedError.Unwrap", 0, nil},
-	{"replica.Fault.Weight", 0, nil},
 	{"replica.StatusError.Error", 0, nil},
 	{"replica.Ticket.String", 0, nil},
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
@@ -160,22 +161,22 @@ func TestHostileBase(t *testing.T) {
 			name string
 			data []byte
 			want error
-			says replica.Fault
+			says replica.FaultKind
 		}{
-			{"alone", send(base, nil), wire.ErrMalformed, replica.FaultIncomplete},
-			{"by a stranger", send(stranger, after[1:], tail...), crdt.ErrSnapshot, replica.FaultInvalid},
-			{"changed", send(changed, after[1:], tail...), crdt.ErrSnapshot, replica.FaultInvalid},
-			{"not agreed on", send(base, after[:1], tail[0]), wire.ErrMalformed, replica.FaultIncomplete},
-			{"forged head", send(base, []crdt.Head{forged}, tail...), crdt.ErrInvalid, replica.FaultInvalid},
-			{"without what follows", send(base, after[1:], tail[1]), wire.ErrMalformed, replica.FaultIncomplete},
-			{"good", send(base, after[1:], tail...), nil, ""},
+			{"alone", send(base, nil), wire.ErrMalformed, fault.DocIncomplete},
+			{"by a stranger", send(stranger, after[1:], tail...), crdt.ErrSnapshot, fault.DocInvalid},
+			{"changed", send(changed, after[1:], tail...), crdt.ErrSnapshot, fault.DocInvalid},
+			{"not agreed on", send(base, after[:1], tail[0]), wire.ErrMalformed, fault.DocIncomplete},
+			{"forged head", send(base, []crdt.Head{forged}, tail...), crdt.ErrInvalid, fault.DocInvalid},
+			{"without what follows", send(base, after[1:], tail[1]), wire.ErrMalformed, fault.DocIncomplete},
+			{"good", send(base, after[1:], tail...), nil, 0},
 		} {
 			x.host.SetStreamHandler(wire.Protocol, answer(t, []byte{byte(wire.OK)}, c.data))
 			err := d.Pull(l.ctx, x.host.ID())
 			if c.want == nil && err != nil || c.want != nil && !errors.Is(err, c.want) {
 				t.Errorf("%s: %v", c.name, err)
 			}
-			if list := a.judge.take(); c.says == "" && len(list) > 0 || c.says != "" && !slices.Equal(list, []replica.Fault{c.says}) {
+			if list := a.judge.take(); c.says == 0 && len(list) > 0 || c.says != 0 && !slices.Equal(list, []replica.FaultKind{c.says}) {
 				t.Errorf("%s: reports %q", c.name, list)
 			}
 			want := 1

@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/crdt/reconcile"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // liar is a peer that a test plays, in the topic of a document.
@@ -121,26 +122,26 @@ func TestForgedAnnouncements(t *testing.T) {
 		for name, c := range map[string]struct {
 			data []byte
 			want replica.Verdict
-			says replica.Fault
+			says replica.FaultKind
 		}{
-			"good":             {seal(good, d.ID(), x.host.ID()), replica.Accept, ""},
-			"plain":            {good.Append(nil), replica.Ignore, ""},
-			"sealed forgery":   {seal(unsigned, d.ID(), x.host.ID()), replica.Reject, replica.FaultForged},
-			"another key":      {seal(good, foreign.ID(), x.host.ID()), replica.Reject, replica.FaultMalformed},
-			"republished":      {seal(good, d.ID(), a.host.ID()), replica.Reject, replica.FaultMalformed},
-			"no message":       {[]byte{1, 2, 3}, replica.Reject, replica.FaultMalformed},
-			"newer version":    {[]byte{3, 2, 3}, replica.Ignore, ""},
-			"bad signature":    {unsigned.Append(nil), replica.Reject, replica.FaultForged},
-			"another's name":   {stolen.Append(nil), replica.Reject, replica.FaultForged},
-			"another document": {announceBytes(2, fb, fh), replica.Reject, replica.FaultForged},
-			"no writer":        {stranger.Append(nil), replica.Ignore, ""},
-			"junk along":       {junk.Append(nil), replica.Reject, replica.FaultMalformed},
+			"good":             {seal(good, d.ID(), x.host.ID()), replica.Accept, 0},
+			"plain":            {good.Append(nil), replica.Ignore, 0},
+			"sealed forgery":   {seal(unsigned, d.ID(), x.host.ID()), replica.Reject, fault.DocForged},
+			"another key":      {seal(good, foreign.ID(), x.host.ID()), replica.Reject, fault.DocMalformed},
+			"republished":      {seal(good, d.ID(), a.host.ID()), replica.Reject, fault.DocMalformed},
+			"no message":       {[]byte{1, 2, 3}, replica.Reject, fault.DocMalformed},
+			"newer version":    {[]byte{3, 2, 3}, replica.Ignore, 0},
+			"bad signature":    {unsigned.Append(nil), replica.Reject, fault.DocForged},
+			"another's name":   {stolen.Append(nil), replica.Reject, fault.DocForged},
+			"another document": {announceBytes(2, fb, fh), replica.Reject, fault.DocForged},
+			"no writer":        {stranger.Append(nil), replica.Ignore, 0},
+			"junk along":       {junk.Append(nil), replica.Reject, fault.DocMalformed},
 		} {
 			if got := x.verdict(c.data); got != c.want {
 				t.Errorf("%s: got verdict %v, want %v", name, got, c.want)
 			}
 			list := a.judge.take()
-			if c.says == "" && len(list) > 0 || c.says != "" && !slices.Equal(list, []replica.Fault{c.says}) {
+			if c.says == 0 && len(list) > 0 || c.says != 0 && !slices.Equal(list, []replica.FaultKind{c.says}) {
 				t.Errorf("%s: got reports %q, want %q", name, list, c.says)
 			}
 		}
@@ -203,25 +204,25 @@ func TestHostileAnswers(t *testing.T) {
 			name string
 			play func(network.Stream)
 			want error
-			says []replica.Fault
+			says []replica.FaultKind
 			most time.Duration
 		}{
 			{"nothing", send(), io.EOF, nil, time.Second},
-			{"unknown status", send([]byte{99}), wire.ErrMalformed, []replica.Fault{replica.FaultMalformed}, time.Second},
+			{"unknown status", send([]byte{99}), wire.ErrMalformed, []replica.FaultKind{fault.DocMalformed}, time.Second},
 			{"no such document", send([]byte{byte(wire.Unknown)}), errStatus, nil, time.Second},
-			{"no bundle", send(ok, []byte("junk junk junk")), wire.ErrMalformed, []replica.Fault{replica.FaultMalformed}, time.Second},
-			{"truncated", send(ok, whole[:len(whole)/2]), wire.ErrMalformed, []replica.Fault{replica.FaultMalformed}, time.Second},
-			{"no heads", send(ok, bundle(t, nil, b)), wire.ErrMalformed, []replica.Fault{replica.FaultMalformed}, time.Second},
-			{"head without commit", send(ok, bundle(t, []crdt.Head{h})), wire.ErrMalformed, []replica.Fault{replica.FaultIncomplete}, time.Second},
-			{"without parents", send(ok, bundle(t, []crdt.Head{h2}, b2)), wire.ErrMalformed, []replica.Fault{replica.FaultIncomplete}, time.Second},
-			{"forged head", send(ok, bundle(t, []crdt.Head{forged}, b3)), crdt.ErrInvalid, []replica.Fault{replica.FaultInvalid}, time.Second},
-			{"another document", send(ok, bundle(t, []crdt.Head{fh}, fblocks[0], fb)), crdt.ErrInvalid, []replica.Fault{replica.FaultInvalid}, time.Second},
+			{"no bundle", send(ok, []byte("junk junk junk")), wire.ErrMalformed, []replica.FaultKind{fault.DocMalformed}, time.Second},
+			{"truncated", send(ok, whole[:len(whole)/2]), wire.ErrMalformed, []replica.FaultKind{fault.DocMalformed}, time.Second},
+			{"no heads", send(ok, bundle(t, nil, b)), wire.ErrMalformed, []replica.FaultKind{fault.DocMalformed}, time.Second},
+			{"head without commit", send(ok, bundle(t, []crdt.Head{h})), wire.ErrMalformed, []replica.FaultKind{fault.DocIncomplete}, time.Second},
+			{"without parents", send(ok, bundle(t, []crdt.Head{h2}, b2)), wire.ErrMalformed, []replica.FaultKind{fault.DocIncomplete}, time.Second},
+			{"forged head", send(ok, bundle(t, []crdt.Head{forged}, b3)), crdt.ErrInvalid, []replica.FaultKind{fault.DocInvalid}, time.Second},
+			{"another document", send(ok, bundle(t, []crdt.Head{fh}, fblocks[0], fb)), crdt.ErrInvalid, []replica.FaultKind{fault.DocInvalid}, time.Second},
 			{"silence", func(s network.Stream) {}, os.ErrDeadlineExceeded, nil, time.Minute},
 			{"a byte now and then", drip(whole), os.ErrDeadlineExceeded, nil, 6 * time.Minute},
-			{"survey of noise", surveyed(t, []byte("junk")), wire.ErrMalformed, []replica.Fault{replica.FaultMalformed}, time.Second},
-			{"survey that fits nothing", surveyed(t, wire.AppendAnswer(nil, reconcile.Answer{Parts: make([]reconcile.Part, 2)})), reconcile.ErrMalformed, []replica.Fault{replica.FaultMalformed}, time.Second},
+			{"survey of noise", surveyed(t, []byte("junk")), wire.ErrMalformed, []replica.FaultKind{fault.DocMalformed}, time.Second},
+			{"survey that fits nothing", surveyed(t, wire.AppendAnswer(nil, reconcile.Answer{Parts: make([]reconcile.Part, 2)})), reconcile.ErrMalformed, []replica.FaultKind{fault.DocMalformed}, time.Second},
 			{"one survey after another", send([]byte{byte(wire.Unclear)}), errStatus, nil, time.Second},
-			{"without end", send(ok, bomb(t)), wire.ErrLimit, []replica.Fault{replica.FaultMalformed}, time.Second},
+			{"without end", send(ok, bomb(t)), wire.ErrLimit, []replica.FaultKind{fault.DocMalformed}, time.Second},
 		} {
 			x.host.SetStreamHandler(wire.Protocol, c.play)
 			began := time.Now()

@@ -3,6 +3,7 @@ package replica_test
 import (
 	"bytes"
 	"io"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,10 +15,11 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
-// Who sends forged commits loses what it has earned. An author with two histories loses little, and
-// whoever passes them on nothing.
+// Who sends forged commits loses what it has earned. An author with two histories is reported, and
+// whoever passes them on loses nothing.
 func TestJudge(t *testing.T) {
 	inLab(t, func(l *lab) {
 		a := l.person(1, replica.Options{Interval: time.Hour})
@@ -34,11 +36,11 @@ func TestJudge(t *testing.T) {
 		}
 		say(made(t, 2, d.ID(), blocks, heads, set("k", 1)))
 		say(made(t, 2, d.ID(), blocks, heads, set("k", 2)))
-		if got, want := a.judge.of(author.ID()), replica.FaultForked.Weight(); got != want {
-			t.Errorf("an author with two histories has lost %v, want %v", got, want)
+		if got := a.judge.take(); !slices.Equal(got, []fault.Kind{fault.DocForked}) || !a.judge.blames(author.ID()) {
+			t.Errorf("the faults are %v, want one fork by its author", got)
 		}
-		if got := a.judge.of(x.host.ID()); got != 0 {
-			t.Errorf("who passed them on has lost %v", got)
+		if a.judge.blames(x.host.ID()) {
+			t.Error("who passed them on is blamed")
 		}
 		if n := a.Stats().Forks; n != 1 {
 			t.Errorf("%d forks are counted", n)
@@ -53,7 +55,7 @@ func TestJudge(t *testing.T) {
 			id, _ := commit.IDOf(b.Cid())
 			say(b, crdt.Head{ID: id, Signature: commit.Sign(keyOf(2), d.ID(), id)})
 		}
-		if got, want := a.judge.of(x.host.ID()), 3*replica.FaultInvalid.Weight(); got != want || want < 50 {
+		if got, want := a.judge.of(x.host.ID()), 3*fault.DocInvalid.Weight(); got != want || want < 50 {
 			t.Errorf("who sent three forged commits has lost %v, want %v", got, want)
 		}
 		if n := a.Stats().Rejected; n != 3 || len(view(t, d)) != len(before) {

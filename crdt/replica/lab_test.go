@@ -125,7 +125,7 @@ func (l *lab) person(n byte, o replica.Options) *person {
 func (p *person) run(n byte, o replica.Options) {
 	l := p.l
 	l.t.Helper()
-	o.Key, o.Store, o.Host, o.Judge = keyOf(n), p.store, p.host, p.judge
+	o.Key, o.Store, o.Host, o.OnFault = keyOf(n), p.store, p.host, p.judge.Report
 	o.Topics = &station{hub: &l.hub, host: p.host}
 	if locator, ok := o.Locator.(*dialOnly); ok {
 		locator.host = p.host
@@ -275,14 +275,14 @@ func within(t *testing.T, limit time.Duration, docs ...*replica.Doc) time.Durati
 	return time.Since(began)
 }
 
-// reports is a Judge that remembers.
+// reports remembers the faults that it hears of.
 type reports struct {
 	mu   sync.Mutex
-	list []replica.Fault
+	list []replica.FaultKind
 	lost map[peer.ID]float64 // what each peer has lost, in all
 }
 
-func (r *reports) Report(p peer.ID, f replica.Fault) {
+func (r *reports) Report(p peer.ID, f replica.FaultKind) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.list = append(r.list, f)
@@ -298,7 +298,14 @@ func (r *reports) of(p peer.ID) float64 {
 	return r.lost[p]
 }
 
-func (r *reports) take() []replica.Fault {
+func (r *reports) blames(p peer.ID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, isBlamed := r.lost[p]
+	return isBlamed
+}
+
+func (r *reports) take() []replica.FaultKind {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	list := r.list

@@ -48,10 +48,6 @@ type Options struct {
 	// OnFault is called for each fault of the peer that sent or relayed a message, or of an author with two histories.
 	// It must not block. Default: none.
 	OnFault func(peer.ID, FaultKind)
-	// Judge hears of faults too.
-	//
-	// Deprecated: Use OnFault.
-	Judge Judge
 	// Window is how long edits are collected into one commit, which Undo reverts as a whole. It
 	// delays each Update by up to that long. Zero: each Update is a commit, and those that arrive
 	// while the disk is busy share a write.
@@ -102,6 +98,8 @@ func (o Options) check() (Options, error) {
 	o.HorizonWait = cmp.Or(o.HorizonWait, horizonWaitDefault)
 	o.TrashTime = cmp.Or(o.TrashTime, trashTimeDefault)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	o.OnFault = fault.Tee(o.OnFault, reportTo(o.Judge))
+	if o.OnFault == nil {
+		o.OnFault = fault.Ignore
+	}
 	return o, nil
 }

@@ -278,6 +278,3 @@ type Reason struct {
 	DialErr    error // of the last of these
 	Asked      int   // peers that were asked
 }
-
-// Fault is the type of exchange.Fault, which was released under this name. A Report carries a fault.Kind.
-type Fault string

@@ -66,7 +66,7 @@ const (
 // rule is the name and the cost of a kind. Only costs and free make one.
 type rule struct {
 	protocol string
-	what     string // released programs compare it, so it never changes
+	what     string // programs compare it, so it never changes
 	weight   float64
 	whyFree  string // set if the weight is 0
 }

@@ -4,10 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"slices"
 	"testing"
-
-	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 func TestEveryKindHasAWeightOrAReason(t *testing.T) {
@@ -64,21 +61,5 @@ func TestPenalties(t *testing.T) {
 		if want, ok := documented[k]; !ok || k.Weight() != want {
 			t.Errorf("%s: %s weighs %v; state its penalty here and in the manual", k.Protocol(), k, k.Weight())
 		}
-	}
-}
-
-func TestOldAndNewListenersHear(t *testing.T) {
-	var all []Kind
-	var some []peer.ID
-	report := Tee(
-		nil,
-		Only(GossipInvalid, nil),
-		func(_ peer.ID, k Kind) { all = append(all, k) },
-		Only(DHTMalformed, func(p peer.ID) { some = append(some, p) }),
-	)
-	report("a", GossipInvalid)
-	report("b", DHTMalformed)
-	if !slices.Equal(all, []Kind{GossipInvalid, DHTMalformed}) || !slices.Equal(some, []peer.ID{"b"}) {
-		t.Errorf("heard %v and %q", all, some)
 	}
 }
