@@ -4,20 +4,16 @@ package faults
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"testing"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed/process"
 	"github.com/p2pnode/p2pnode/testground/internal/campaign/faults/inject"
 )
-
-var rewriteFlag = flag.Bool("faults.rewrite", false, "let -faults.earlier make the archive in testdata again")
 
 const (
 	// attachmentKey is where the private document has its attachment.
@@ -101,18 +97,4 @@ func (m machine) loadEarlier() facts {
 func (m machine) tar(args ...string) {
 	_, err := process.Run(m.Context(), process.Command{Path: "tar", Args: append([]string{"-C", m.Dir, "--no-same-owner"}, args...)})
 	must.Succeed(m.T, err)
-}
-
-func TestRewriteArchive(t *testing.T) {
-	if !*rewriteFlag {
-		t.Skip("needs -faults.rewrite and -faults.earlier")
-	}
-	m := newMachine(t, *earlierFlag)
-	newAgedFixture(m)
-	known, err := m.observe("repo", m.save("repo"), nil)
-	must.Succeed(t, err)
-	text, err := json.MarshalIndent(known, "", "\t")
-	must.Succeed(t, err)
-	m.WriteFiles(factsFile, string(text))
-	m.tar("--format=posix", "--sparse", "-czf", earlierArchive, "repo", factsFile)
 }

@@ -23,7 +23,6 @@ import (
 var (
 	binaryFlag  = flag.String("faults.binary", "", "p2pnode binary to test (default: build it)")
 	callsFlag   = flag.String("faults.calls", "", `regular expression that selects calls, such as "^sync repo/state" (default: all)`)
-	earlierFlag = flag.String("faults.earlier", "", "binary of an earlier release, which then meets each interrupted migration")
 	hostFlag    = flag.String("faults.host", "", "program that embeds a node (default: build ./host)")
 	onlyFlag    = flag.String("faults.only", "", "regular expression that selects operations (default: all)")
 	seedFlag    = flag.Uint64("faults.seed", 1, "seed of the sample")

@@ -137,9 +137,6 @@ func (s *script) runTrial(tt *testing.T, fault inject.Fault) *trial {
 		t.inspect(place)
 	}
 	t.inspectSyncs()
-	if s.migrates && *earlierFlag != "" {
-		t.inspectWithEarlier()
-	}
 	if s.repeats && len(t.acknowledged) == 0 {
 		t.repeat()
 	}
@@ -255,19 +252,6 @@ func (t *trial) repeat() {
 	}
 	t.acknowledged = []string{everything}
 	t.inspect(t.places[0])
-}
-
-// inspectWithEarlier lets an earlier release read the repo. It must refuse the repo or find every pin.
-func (t *trial) inspectWithEarlier() {
-	list, err := t.With(*earlierFlag).Try("pin", "ls")
-	if err != nil {
-		return
-	}
-	for key := range t.before {
-		if cid, isPin := strings.CutPrefix(key, "repo pin "); isPin && !strings.Contains(list, cid) {
-			t.report(loss, "the earlier release opens the repo, and lacks the pin %s", cid)
-		}
-	}
 }
 
 func (t *trial) firstFailed() (inject.Call, bool) {

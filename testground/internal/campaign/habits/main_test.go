@@ -19,8 +19,7 @@ import (
 
 var (
 	binaryFlag  = flag.String("habits.binary", "", "p2pnode binary of this code (default: build it)")
-	format2Flag = flag.String("habits.0.3.0", "", "binary of release 0.3.0 (default: the sequences do without it)")
-	format3Flag = flag.String("habits.0.4.0", "", "binary of release 0.4.0 (default: the sequences do without it)")
+	releaseFlag = flag.String("habits.release", "", "binary of release 0.6.0 (default: the sequences do without it)")
 	firstFlag   = flag.Uint64("habits.first", 1, "seed of the first sequence")
 	runsFlag    = flag.Uint64("habits.runs", 10, "number of sequences")
 )

@@ -43,32 +43,17 @@ func (h history) equal(other history) bool {
 	return slices.Equal(h.pins, other.pins) && h.title == other.title
 }
 
-// trust says how much the checks may ask of a repo.
-type trust int
-
-const (
-	// whole repos must show their history.
-	whole trust = iota
-	// ambiguous repos may be refused. They are copies of a running repo, or copies of an earlier release's repo over
-	// another, and their files need not say which belong together.
-	ambiguous
-	// mishandled repos were opened by an earlier release while they held two copies. Its damage must be detected.
-	mishandled
-)
-
 // A repo is a folder, and what its operator knows about it.
 type repo struct {
 	dir     string
 	want    history
-	format  int
 	writer  release          // has opened it last
 	daemon  *process.Process // nil while none runs
 	runs    release          // the daemon's
-	trust   trust
-	mixed   bool     // it was copied over another, and this code has not opened it since
-	source  string   // for a mixed repo, the same copy made into an empty folder; "" if the repo has changed since
-	outside []string // its folders that are links or mount points
-	claimed bool     // this code has opened it since the last link was made
+	outside []string         // its folders that are links or mount points
+	claimed bool             // it was opened since the last link was made
+	// ambiguous repos may be refused. They are copies of a running repo, whose files need not belong together.
+	ambiguous bool
 
 	checked string // the files' stamp at the last check
 }
@@ -93,33 +78,12 @@ func (w *world) verify(r *repo) {
 		w.tally.add("check: shows its history")
 	case err == nil:
 		w.Fatalf("%s shows %v, want %v", r.dir, got, r.want)
-	case r.trust == mishandled:
-		w.tally.add("check: detects the damage of an earlier release")
-		w.tell("the damage is detected: %v", err)
-		w.drop(r)
-	case r.trust == ambiguous && errors.Is(err, badgerdb.ErrDamaged):
+	case r.ambiguous && errors.Is(err, badgerdb.ErrDamaged):
 		w.tally.add("check: refuses an ambiguous copy")
 		w.tell("it is refused: %v", err)
 		w.followAdvice(r)
 	default:
 		w.Fatalf("%s does not show its history: %v", r.dir, err)
-	}
-}
-
-// judgeDamaged checks a mixed repo on which a command has failed after an earlier release had opened it. This code may
-// refuse it, or show any one history, but no blend of two.
-func (w *world) judgeDamaged(r *repo, cause error) {
-	w.tell("that fails: %v", cause)
-	w.drop(r)
-
-	got, err := w.observe(r.dir)
-	switch {
-	case err != nil:
-		w.tally.add("check: detects the damage of an earlier release")
-	case slices.ContainsFunc(w.known, got.equal):
-		w.tally.add("check: opens a repo on which an earlier release fails")
-	default:
-		w.Fatalf("%s shows %v, which no repo ever had", r.dir, got)
 	}
 }
 
@@ -169,21 +133,13 @@ func read(ctx context.Context, n *node.Node) (h history, err error) {
 	return h, err
 }
 
-// followAdvice tries the two remedies for a refused copy. A restore must not pass off another history as complete, and the
-// same copy in an empty folder must open.
+// followAdvice tries to restore a refused copy, which must not pass off another history as complete.
 func (w *world) followAdvice(r *repo) {
 	restored := w.newPath(w.aside, "restored")
 	if _, err := w.run(w.current().byUser(), restored, "", "restore", r.dir); err == nil {
 		got, err := w.observe(restored)
 		if err == nil && got.title != r.want.title {
 			w.Fatalf("restore succeeds with the title %q, want %q", got.title, r.want.title)
-		}
-	}
-
-	if r.source != "" {
-		got, err := w.observe(r.source)
-		if err != nil || !got.equal(r.want) {
-			w.Fatalf("the copy in an empty folder shows %v, %v; want %v", got, err, r.want)
 		}
 	}
 	w.drop(r)

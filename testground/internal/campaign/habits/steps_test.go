@@ -4,7 +4,6 @@ package habits
 
 import (
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -91,72 +90,22 @@ func (w *world) drawStep() step {
 	return pick(w, lots...)
 }
 
-// drawRelease returns the release of a repo's daemon, or else one that reads its format. Operators mostly stay with theirs.
+// drawRelease returns the release of a repo's daemon, or else any. Operators mostly stay with theirs.
 func (w *world) drawRelease(r *repo) release {
 	if r.daemon != nil {
 		return r.runs
 	}
-	able := slices.DeleteFunc(slices.Clone(w.releases), func(x release) bool { return x.format < r.format })
-	if slices.Contains(able, r.writer) {
-		able = append(able, r.writer)
-	}
-	return pick(w, able...)
+	return pick(w, append(slices.Clone(w.releases), r.writer)...)
 }
 
-// act lets a release open a repo. It reports whether the repo is still in use afterwards.
-func (w *world) act(r *repo, a actor, do func() error) bool {
+// act lets a release open a repo.
+func (w *world) act(r *repo, a actor, do func() error) {
 	w.Helper()
-	mishandles := a.isEarlier() && r.mixed
-	if mishandles {
-		r.trust = mishandled
+	must.Succeed(w.T, do())
+	if _, err := os.Stat(filepath.Join(r.dir, "backup.json")); err == nil {
+		return // it is a backup still, so it was only read
 	}
-
-	w.known = append(w.known, r.want)
-	err := do()
-	w.known = append(w.known, r.want)
-	r.source = ""
-	if err != nil && r.trust != mishandled {
-		w.Fatal(err)
-	}
-	if err != nil {
-		w.judgeDamaged(r, err)
-		return false
-	}
-
-	if _, err := os.Stat(filepath.Join(r.dir, "backup.json")); err == nil && !a.isEarlier() {
-		return true // it is a backup still, so it was only read
-	}
-	r.writer = a.release
-	r.format = max(r.format, a.format)
-	if !a.isEarlier() {
-		r.mixed, r.claimed = false, true
-	}
-	if r.trust == ambiguous && !r.mixed {
-		r.trust = whole
-	}
-	if mishandles {
-		return w.adopt(r, a)
-	}
-	return true
-}
-
-// adopt takes the history that an earlier release shows in a mixed repo for the expected one. That release may have
-// chosen the other copy, and has acknowledged writes on top of it.
-func (w *world) adopt(r *repo, a actor) bool {
-	list, listErr := w.run(a, r.dir, "", "pin", "ls")
-	title, titleErr := w.run(a, r.dir, "", "doc", "get", "notes")
-	if err := errors.Join(listErr, titleErr); err != nil {
-		w.judgeDamaged(r, err)
-		return false
-	}
-
-	var doc struct{ Title string }
-	must.Succeed(w.T, json.Unmarshal([]byte(title), &doc))
-	r.want = history{title: doc.Title}
-	for line := range strings.Lines(list) {
-		r.want = r.want.with(strings.Fields(line)[0])
-	}
-	return true
+	r.writer, r.claimed, r.ambiguous = a.release, true, false
 }
 
 func (w *world) add(r *repo, a actor) error {
@@ -194,7 +143,7 @@ func (w *world) work(r *repo) bool {
 	return true
 }
 
-func (w *world) workAs(r *repo, a actor) bool {
+func (w *world) workAs(r *repo, a actor) {
 	type job struct {
 		name string
 		do   func(*repo, actor) error
@@ -202,16 +151,14 @@ func (w *world) workAs(r *repo, a actor) bool {
 	adds, edits := job{"adds to", w.add}, job{"edits", w.edit}
 	j := pick(w, adds, adds, adds, edits, edits, job{"unpins in", w.unpin})
 	w.tell("%s, as user %d, %s %s", a.name, a.uid, j.name, r.dir)
-	return w.act(r, a, func() error { return j.do(r, a) })
+	w.act(r, a, func() error { return j.do(r, a) })
 }
 
 func (w *world) workAsRoot(r *repo) bool {
 	if r.daemon != nil {
 		return false
 	}
-	if !w.workAs(r, actor{w.current(), 0}) {
-		return true
-	}
+	w.workAs(r, actor{w.current(), 0})
 	w.walk(r.dir, func(path string, info fs.FileInfo) {
 		if info.Sys().(*syscall.Stat_t).Uid != user {
 			w.Fatalf("root keeps %s", path)
@@ -227,14 +174,12 @@ func (w *world) start(r *repo) bool {
 	}
 	a := w.drawRelease(r).byUser()
 	w.tell("%s starts a daemon on %s", a.name, r.dir)
-	started := w.act(r, a, func() (err error) {
+	w.act(r, a, func() (err error) {
 		r.runs = a.release
 		r.daemon, err = w.machine(a.byUser(), r.dir).StartDaemon()
 		return err
 	})
-	if started {
-		w.workAs(r, a)
-	}
+	w.workAs(r, a)
 	return true
 }
 
@@ -279,7 +224,6 @@ func (w *world) copyOver(from, to *repo) {
 	}
 	w.tell("%s", strings.NewReplacer(`"$1"`, from.dir, `"$2"`, to.dir).Replace(script))
 
-	isEmpty := to.format == 0
 	err := w.shell(script, from.dir, to.dir)
 	if err != nil && from.daemon != nil {
 		w.tell("that fails, since the daemon has changed a file")
@@ -288,35 +232,23 @@ func (w *world) copyOver(from, to *repo) {
 	}
 	must.Succeed(w.T, err)
 
-	*to = repo{dir: to.dir, outside: to.outside, want: from.want, format: from.format, writer: from.writer, trust: from.trust, mixed: from.mixed || !isEmpty}
-	mayBeRefused := from.daemon != nil || (to.mixed && from.writer.isEarlier())
-	if mayBeRefused && to.trust == whole {
-		to.trust = ambiguous
-	}
-	if from.daemon == nil && !from.mixed && from.trust == whole && to.trust == ambiguous {
-		to.source = w.newPath(w.aside, "source")
-		w.copyFiles(from.dir, to.source)
-	}
+	*to = repo{dir: to.dir, outside: to.outside, want: from.want, writer: from.writer, ambiguous: from.ambiguous || from.daemon != nil}
 }
 
 // rollBack takes a backup, works on, and copies the backup over the repo.
 func (w *world) rollBack(r *repo) bool {
 	a := w.drawRelease(r).byUser()
-	backup := &repo{dir: w.newPath(w.disk, "backup"), writer: a.release, format: a.format}
+	backup := &repo{dir: w.newPath(w.disk, "backup"), writer: a.release}
 	w.tell("%s backs %s up to %s", a.name, r.dir, backup.dir)
-	backedUp := w.act(r, a, func() error {
+	w.act(r, a, func() error {
 		_, err := w.run(a, r.dir, "", "backup", backup.dir)
 		return err
 	})
-	if !backedUp {
-		return true
-	}
-	backup.want, backup.trust = r.want, r.trust
+	backup.want, backup.ambiguous = r.want, r.ambiguous
 
 	w.stop(r)
-	if w.workAs(r, w.drawRelease(r).byUser()) {
-		w.copyOver(backup, r)
-	}
+	w.workAs(r, w.drawRelease(r).byUser())
+	w.copyOver(backup, r)
 	must.Succeed(w.T, os.RemoveAll(backup.dir))
 	return true
 }
@@ -376,27 +308,25 @@ func (w *world) runTwice(r *repo) bool {
 
 // cleanFullDisk removes a pin and a document while no byte is free.
 func (w *world) cleanFullDisk(r *repo) bool {
-	if r.daemon != nil && r.runs.isEarlier() {
+	if r.daemon != nil && r.runs != w.current() {
 		return false
 	}
 	writer := w.drawRelease(r).byUser()
 	draft := fmt.Sprint("draft", w.next())
 	w.tell("%s makes a document in %s", writer.name, r.dir)
-	made := w.act(r, writer, func() error {
+	w.act(r, writer, func() error {
 		_, err := w.run(writer, r.dir, "", writer.createPublic(draft)...)
 		return err
 	})
-	if made {
-		w.clean(r, draft)
-	}
+	w.clean(r, draft)
 	return true
 }
 
 // clean lets this code remove a pin and a document on a full disk, and write again afterwards.
 func (w *world) clean(r *repo, doc string) {
-	// A copy makes the ballast a sparse file, and only this code reserves it again. Without it no byte can be freed.
-	if r.daemon == nil && isHollow(filepath.Join(r.dir, "blocks", "ballast")) && !w.workAs(r, w.current().byUser()) {
-		return
+	// A copy makes the ballast a sparse file until a command reserves it again. Without it no byte can be freed.
+	if r.daemon == nil && isHollow(filepath.Join(r.dir, "blocks", "ballast")) {
+		w.workAs(r, w.current().byUser())
 	}
 
 	a := w.current().byUser()
@@ -417,14 +347,10 @@ func (w *world) clean(r *repo, doc string) {
 
 // saveLargeText saves a text for which the disk has room once, but not twice. The edit may fail, and the repo must be cleanable.
 func (w *world) saveLargeText(r *repo) bool {
-	if r.daemon != nil || r.trust != whole || r.mixed {
+	if r.daemon != nil || r.ambiguous {
 		return false
 	}
-	// 0.3.0 leaves a state that is too large to migrate. 0.4.0 is left out, since its faults would stay on the disk.
 	writer := w.drawRelease(r)
-	if writer.format == w.current().format {
-		writer = w.current()
-	}
 	text := make([]byte, 16<<20)
 	for i := range text {
 		text[i] = byte(w.rnd.Uint32())
@@ -435,10 +361,6 @@ func (w *world) saveLargeText(r *repo) bool {
 	w.tell("%s saves a large text in %s", writer.name, r.dir)
 	w.act(r, writer.byUser(), func() error {
 		if _, err := w.run(writer.byUser(), r.dir, "", writer.createPublic(book)...); err != nil {
-			return err
-		}
-		if writer.isEarlier() {
-			_, err := w.run(writer.byUser(), r.dir, edit, "doc", "apply", book)
 			return err
 		}
 		empty := w.fillDisk(int64(10+w.rnd.IntN(40)) << 20)

@@ -30,16 +30,13 @@ const (
 type release struct {
 	name   string
 	binary string
-	format int // of the repos that it writes, and the latest that it reads
 }
 
 const thisCode = "this code"
 
-func (r release) isEarlier() bool { return r.name != thisCode }
-
-// createPublic returns the arguments that create a public document, which is the default of the earlier releases.
+// createPublic returns the arguments that create a public document, which is the default of release 0.6.0.
 func (r release) createPublic(name string) []string {
-	if r.isEarlier() {
+	if r.name != thisCode {
 		return []string{"doc", "create", name}
 	}
 	return []string{"doc", "create", "--public", name}
@@ -48,7 +45,7 @@ func (r release) createPublic(name string) []string {
 // installReleases copies the binaries to where the user may run them. This code comes last.
 func installReleases(t *testing.T) (all []release) {
 	dir := openTempDir(t)
-	for _, r := range []release{{"0.3.0", *format2Flag, 2}, {"0.4.0", *format3Flag, 3}, {thisCode, *binaryFlag, 3}} {
+	for _, r := range []release{{"0.6.0", *releaseFlag}, {thisCode, *binaryFlag}} {
 		if r.binary == "" {
 			continue
 		}
@@ -80,9 +77,8 @@ type world struct {
 	disk   string // the mount point of the disk
 	aside  string // of another, for TMPDIR and for the copies that the checks open
 	repos  []*repo
-	known  []history // all that were acknowledged at some time
-	serial int       // numbers contents and folders
-	story  []string  // the steps so far
+	serial int      // numbers contents and folders
+	story  []string // the steps so far
 }
 
 func newWorld(t *testing.T, seed uint64, releases []release, counts *tally) *world {
@@ -107,7 +103,7 @@ func (w *world) close() {
 	}
 	if w.Failed() {
 		w.Logf("the sequence:\n%s", strings.Join(w.story, "\n"))
-		w.Logf("replay: make habits FIRST=%s RUNS=1", filepath.Base(w.Name()))
+		w.Logf("replay, as the first of 30: go run ./testground campaign -short -seed %s habits", filepath.Base(w.Name()))
 	}
 }
 

@@ -18,12 +18,12 @@ import (
 )
 
 var (
-	previousFlag = flag.String("workspaces.0.5.0", "", "binary of release 0.5.0 (default: skip TestLife)")
-	livesFlag    = flag.Uint64("workspaces.lives", 2, "number of seeds in TestLife")
-	seedFlag     = flag.Uint64("workspaces.seed", 0, "the first of them")
+	releaseFlag = flag.String("workspaces.release", "", "binary of release 0.6.0 (default: skip TestLife)")
+	livesFlag   = flag.Uint64("workspaces.lives", 2, "number of seeds in TestLife")
+	seedFlag    = flag.Uint64("workspaces.seed", 0, "the first of them")
 )
 
-// A team is an owner, two writers and a keeper of this code, and a writer of release 0.5.0.
+// A team is an owner, two writers and a keeper of this code, and a writer of release 0.6.0.
 type team struct {
 	t           *testing.T
 	rand        *rand.Rand
@@ -35,15 +35,14 @@ type team struct {
 }
 
 type page struct {
-	id        string
-	notes     []string // the keys that were set
-	delegated bool     // release 0.5.0 never gets it
+	id    string
+	notes []string // the keys that were set
 }
 
 // TestLife takes each step twice in a seeded order. In the end a writer leaves, and the other takes over.
 func TestLife(t *testing.T) {
-	if *previousFlag == "" {
-		t.Skip("needs -workspaces.0.5.0")
+	if *releaseFlag == "" {
+		t.Skip("needs -workspaces.release")
 	}
 	binary := program(t)
 	for seed := *seedFlag; seed < *seedFlag+*livesFlag; seed++ {
@@ -64,7 +63,7 @@ func newTeam(t *testing.T, binary string, seed uint64) *team {
 	owner := start(t, binary)
 	x := &team{t: t, rand: rand.New(rand.NewPCG(seed, 0)), pages: make(map[string]*page)}
 	x.members = []*member{owner, start(t, binary), start(t, binary)}
-	x.old = start(t, *previousFlag)
+	x.old = start(t, *releaseFlag)
 	x.keeper = start(t, binary)
 	x.keeper.stop()
 	x.keeper.run("config", "set", "keep_for", filepath.Base(owner.node.Addr()))
@@ -91,10 +90,8 @@ func (x *team) next(kind string) string {
 
 func (x *team) anyName() string { return slices.Sorted(maps.Keys(x.pages))[x.rand.IntN(len(x.pages))] }
 
-func (x *team) delegates(m *member) bool { return m != x.members[0] && m != x.old }
-
 func (x *team) create(m *member, name string) *page {
-	p := &page{id: m.run("workspace", "add", "acme", name), delegated: x.delegates(m)}
+	p := &page{id: m.run("workspace", "add", "acme", name)}
 	x.write(m, p)
 	return p
 }
@@ -117,22 +114,22 @@ func (x *team) mergeTwins(m *member) {
 	x.write(x.old, theirs)
 	m.awaitPage(theirs)
 	id := m.run("workspace", "merge", "acme", name)
-	x.pages[name] = &page{id, slices.Concat(theirs.notes, ours.notes), id == ours.id && ours.delegated}
+	x.pages[name] = &page{id, slices.Concat(theirs.notes, ours.notes)}
 	if twins := m.run("workspace", "twins", "acme"); twins != "" {
 		x.t.Errorf("a merge leaves %s", twins)
 	}
 }
 
-// deletePage has the old member edit a deleted page, and enter it again under another name. It is then restored or purged.
+// deletePage deletes a page while the old member edits and renames it. It is then restored or purged.
 func (x *team) deletePage(m *member) {
 	name, later := x.anyName(), x.next("page")
 	p := x.pages[name]
+	x.old.stop()
 	m.run("workspace", "delete", "acme", name)
 	delete(x.pages, name)
-	if !p.delegated {
-		x.write(x.old, p)
-	}
+	x.write(x.old, p)
 	x.old.run("workspace", "rename", "acme", p.id, later)
+	x.old.resume()
 	m.awaitOutput(later, "workspace", "trash", "acme")
 	x.check()
 
@@ -149,7 +146,7 @@ func (x *team) deletePage(m *member) {
 func (x *team) copyPage(m *member) {
 	from, name := x.anyName(), x.next("page")
 	m.run("doc", "copy", "acme/"+from, "acme/"+name)
-	x.pages[name] = &page{m.list()[name], slices.Clone(x.pages[from].notes), x.delegates(m)}
+	x.pages[name] = &page{m.list()[name], slices.Clone(x.pages[from].notes)}
 }
 
 // importPage takes a page through another workspace and plain files.
@@ -160,7 +157,7 @@ func (x *team) importPage(m *member) {
 	m.run("doc", "copy", "acme/"+from, other+"/"+name)
 	m.run("workspace", "export", other, dir)
 	m.run("workspace", "import", "acme", dir)
-	x.pages[name] = &page{m.list()[name], slices.Clone(x.pages[from].notes), x.delegates(m)}
+	x.pages[name] = &page{m.list()[name], slices.Clone(x.pages[from].notes)}
 }
 
 func (x *team) restoreBackup(m *member) {
@@ -206,29 +203,22 @@ func (x *team) takeOver() {
 	x.check()
 
 	for name, p := range x.pages {
-		if !p.delegated {
-			x.write(x.old, p)
-			heir.awaitPage(p)
-		}
+		x.write(x.old, p)
+		heir.awaitPage(p)
 		if founder.hasNote(p, p.notes[len(p.notes)-1]) {
 			x.t.Errorf("the removed founder reads a later edit of %s", name)
 		}
 	}
 }
 
-// check waits until all members of this code have the same list and all notes, and the old one those that it can read.
+// check waits until all members have the same list and all notes.
 func (x *team) check() {
 	isPage := func(id string, p *page) bool { return id == p.id }
-	for _, m := range x.members {
+	for _, m := range append(slices.Clone(x.members), x.old) {
 		testbed.Await(x.t, patience, "the list", func() bool { return maps.EqualFunc(m.list(), x.pages, isPage) })
 		m.awaitComplete()
-	}
-	for _, p := range x.pages {
-		for _, m := range x.members {
+		for _, p := range x.pages {
 			m.awaitPage(p)
-		}
-		if !p.delegated {
-			x.old.awaitPage(p)
 		}
 	}
 	must.Succeed(x.t, x.members[0].WaitWorkspaceKept(x.t.Context(), "acme", patience))

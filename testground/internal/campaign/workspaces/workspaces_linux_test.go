@@ -19,9 +19,8 @@ import (
 )
 
 var (
-	docsFlag    = flag.Int("workspaces.docs", 0, "number of documents in TestScale (default: skip it)")
-	onlineFlag  = flag.Int("workspaces.online", memberCount, "how many members of TestScale run a daemon; at least 3")
-	releaseFlag = flag.String("workspaces.0.4.0", "", "binary of release 0.4.0 (default: skip TestRelease)")
+	docsFlag   = flag.Int("workspaces.docs", 0, "number of documents in TestScale (default: skip it)")
+	onlineFlag = flag.Int("workspaces.online", memberCount, "how many members of TestScale run a daemon; at least 3")
 )
 
 const memberCount = 10
@@ -115,35 +114,4 @@ func TestScale(t *testing.T) {
 	began = time.Now()
 	testbed.Await(t, patience, "the members to give their memory back", func() bool { return largest() <= residentMax })
 	t.Logf("the same after %.0f s of rest: %d MB", time.Since(began).Seconds(), largest())
-}
-
-// TestRelease has a device of release 0.4.0 read and write a document, across the removal of a writer, and then its own.
-func TestRelease(t *testing.T) {
-	if *releaseFlag == "" {
-		t.Skip("needs -workspaces.0.4.0")
-	}
-	ctx, binary := t.Context(), program(t)
-	ann, bob, old := start(t, binary), start(t, binary), start(t, *releaseFlag)
-	key := must.Get(ann.CreateWorkspace(ctx, "acme", "")).RecoveryKey
-	bob.join(ann.ticket(), "acme")
-	ann.add("plan") // that release reads no document that a writer creates
-	old.join(ann.ticket(), "acme")
-	must.Get(ann.SettleWorkspace(ctx, "acme", "", false))
-	old.join(must.Get(ann.InviteCard(ctx, "acme/plan", old.card(), control.InviteOptions{Role: "write"})).Ticket, "plan")
-	old.awaitValue("plan", "1")
-	old.set("plan", "2")
-	bob.awaitValue("acme/plan", "2")
-
-	must.Get(ann.RevokeInWorkspace(ctx, "acme", bob.card(), key, false))
-	ann.set("acme/plan", "3")
-	old.awaitValue("plan", "3")
-	old.set("plan", "4")
-	ann.awaitValue("acme/plan", "4")
-
-	must.Get(ann.RevokeInWorkspace(ctx, "acme", old.card(), "", false))
-	ann.set("acme/plan", "5")
-	testbed.Await(t, patience, "the notice of the removal", func() bool { return must.Get(old.OpenDoc(ctx, "acme", "", 0)).RemovedBy != "" })
-	if a, b := bob.get("acme/plan"), old.get("plan"); a != "2" || b != "4" {
-		t.Errorf("the removed devices read %s and %s", a, b)
-	}
 }
