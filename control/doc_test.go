@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // JSON spells < in six bytes, so this answer has 12 MiB.
 func TestLongTextIsReadBack(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	c, at, want := newClient(t), control.DocPath{Doc: "book", Path: "/text"}, strings.Repeat("<", 2<<20)
 	if _, err := c.CreatePublicDoc(t.Context(), at.Doc); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/app"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -193,6 +194,7 @@ func TestEachOriginUndoesItsOwnEdits(t *testing.T) {
 }
 
 func TestALargePasteIsOneChange(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	ctx, ann := patient(t), newDevice(t, nil, 0)
 	bob := newDevice(t, ann, app.Read)
 	next := nextOf(t, bob.DocChanges(ctx, "board", "", ""))

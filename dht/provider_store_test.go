@@ -14,6 +14,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/dht"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // shelfOf is kad-dht's provider manager on a shelf in a store.
@@ -62,6 +63,7 @@ func provided(t *testing.T, m *records.ProviderManager, hash []byte) int {
 // TestFloodOfRecords has a peer bring as many records as are taken in a day from all: half of
 // them are, all those of others before and after, and each sweep is about a small part.
 func TestFloodOfRecords(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore()
 		m, shelf := shelfOf(t, store)

@@ -110,6 +110,7 @@ func TestDeepFileUnusual(t *testing.T) {
 
 // TestLargeNodes has nodes of 2 MiB inside each other, to be kept all at once.
 func TestLargeNodes(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	d := newDAG(t)
 	leaf := d.file([]byte("x"), 100, true)
 	n := leaf
@@ -162,6 +163,7 @@ func TestDeepDirectory(t *testing.T) {
 // TestShardBombs lists directories of shards that lead to each other without
 // end, or that have more entries than there is time for.
 func TestShardBombs(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	d := newDAG(t)
 	leaf := d.file([]byte("x"), 100, true)
 	shard := func(slots []int, prefix func(int) string, to ipld.Node) ipld.Node {

@@ -18,6 +18,7 @@ import (
 // wrong byte is returned or copied, no listing is short without saying so, and after a
 // rebuild of the index at most the one block that was hit is lost.
 func TestBitFlips(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	flips := testbed.Size(12, 50) * *times
 	dir := t.TempDir()
 	o := disk.Options{SegmentSizeMax: 30_000}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // FS_IOC_SHUTDOWN of linux/fs.h, and its way that writes nothing more, not even
@@ -26,6 +27,7 @@ const (
 // TestPowerLoss takes the power from an ext4 file system while writers write to
 // it, and looks for what they were promised.
 func TestPowerLoss(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	if os.Getuid() != 0 {
 		t.Log("not root: no file system can be mounted, so power loss is not tested here")
 		if os.Getenv("CI") != "" {

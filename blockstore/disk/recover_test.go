@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/blockstore/storetest"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // image copies a store as it is: while it is open and at rest, that is what a
@@ -211,6 +212,7 @@ func TestKilledBeforeIndexCommit(t *testing.T) {
 
 // TestTornTail cuts the last section at every byte.
 func TestTornTail(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	early, late := storetest.NewBlocks(t, 2, 50), []block.Block{storetest.NewBlock(t, 9, 8)}
 	img := aheadOfIndex(t, early, late)
 	file := segmentFiles(t, img)[0]

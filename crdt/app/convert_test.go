@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // holder is a document with one value.
@@ -122,6 +123,7 @@ func TestAListEditsATreeAndKeepsItsNesting(t *testing.T) {
 }
 
 func TestElementsKeepUnknownFieldsAtAnyLength(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	type full struct {
 		X, Y, Price int
 		Secret      string

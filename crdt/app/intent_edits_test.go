@@ -17,6 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var (
@@ -28,6 +29,7 @@ var (
 // They edit a note with pictures, post attachments back as JSON, or migrate at any time. The oracles know what each
 // member did and had seen, and nothing of how that is stored.
 func TestIntentOfEdits(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	sum := &tally{Waived: make(map[waiver]int)}
 	old := startReleaseAs(t, *memberSource, "TestServeAsMember", "intent_member")
 	defer debug.SetGCPercent(debug.SetGCPercent(1000))

@@ -10,6 +10,7 @@ import (
 	"testing/cryptotest"
 
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 type migrating struct {
@@ -30,6 +31,7 @@ func moveRows(v *migrating) error {
 // TestIntentOfMigrations has devices migrate at any time and edit the result. In the end the document must be as if one
 // had migrated before all edits.
 func TestIntentOfMigrations(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	for seed := *historyFirst; seed < *historyFirst+*historyCount/4; seed++ {
 		cryptotest.SetGlobalRandom(t, seed)
 		h := &history{rng: rand.New(rand.NewPCG(seed, 2)), seed: seed}

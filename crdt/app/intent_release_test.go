@@ -78,6 +78,9 @@ func startReleaseAs(t *testing.T, source, test string, more ...string) *release 
 		replace[filepath.Join(pkg, name)] = filepath.Join(dir, name)
 		check(os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
+	kit, err := filepath.Abs("../../internal/testbed/testbed.go") // the shared files need today's
+	check(err)
+	replace[filepath.Join(source, "internal", "testbed", "testbed.go")] = kit
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	check(err)
 	check(os.WriteFile(filepath.Join(dir, "overlay"), overlay, 0o600))

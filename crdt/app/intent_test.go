@@ -24,6 +24,7 @@ var (
 // TestIntentAcrossVersions has two or three devices edit one value apart, each with a type of its own, which an upgrade
 // sometimes replaces. In the end every type must read what their intents allow: see intent_rules_test.go.
 func TestIntentAcrossVersions(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	playHistories(t, *historyFirst, *historyCount)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -80,6 +81,7 @@ func TestAnEditOfAPackedItemWritesOnlyItsChanges(t *testing.T) {
 type photoAlbum struct{ Photos app.Map[app.Blob] }
 
 func TestOneMoreAttachmentCostsTheSame(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	ctx, ann, o := patient(t), device(t, ""), local()
 	keeper := must(node.Open(ctx, node.Options{NoMDNS: true, Listen: o.Listen, KeepFor: []peer.ID{ann.Node().ID()}}))
 	defer keeper.Close()

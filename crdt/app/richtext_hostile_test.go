@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
 	"github.com/p2pnode/p2pnode/internal/crdt/pack"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // markRecord returns the stored form of a mark without its version.
@@ -47,6 +48,7 @@ func TestRichTextPassesOverInvalidMarks(t *testing.T) {
 }
 
 func TestRichTextLimitsOverlappingMarks(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	const n = 500
 	d := newBareTeam(t, 1)[0]
 	d.write(typing(strings.Repeat("x", n), ""))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 var richLoro = flag.String("rich.loro", "", "compare rich text with Loro, which npm has installed in this `folder`")
@@ -190,6 +191,7 @@ func (r *richRun) eachValue(t RichText, f func(text []rune, pos int, name string
 }
 
 func TestRichTextFollowsPeritext(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	var runs []*richRun
 	eachRichHistory(t, '!', func(y *typist) {
 		r := y.run(t)

@@ -90,6 +90,7 @@ func (y *typist) edit(t *RichText) (err error) {
 }
 
 func TestRichTextUndoAndRedoAreExact(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	eachRichHistory(t, '😀', func(y *typist) {
 		type entry struct {
 			edits, undo   []commit.ID
@@ -124,6 +125,7 @@ func TestRichTextUndoAndRedoAreExact(t *testing.T) {
 
 // The histories have undos, edits of old versions and of the plain text, a removal, and a compaction of one replica.
 func TestRichTextIsAFunctionOfTheCommits(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	eachRichHistory(t, '😀', func(y *typist) {
 		team := newBareTeam(t, 3)
 		team[0].write(typing(y.word(12), ""))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/app"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -188,6 +189,7 @@ func keystrokes(t testing.TB) (plain, rich func(i int)) {
 
 // Allocated bytes stand in for time, which a busy machine distorts.
 func TestRichTextKeystrokesDoNotCopyAllMarks(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	allocated := func(keystroke func(int)) uint64 {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

@@ -134,6 +134,7 @@ func (m *model) set(d *bareDoc, t reflect.Type, leaf, n int) {
 // Two members use two versions of a generated type. Their edits of different leaves both survive, and two edits of
 // one leaf change no other.
 func TestGeneratedTypesMerge(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	const contested = -1
 	for seed := range *typeCount {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

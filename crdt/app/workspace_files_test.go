@@ -218,6 +218,7 @@ func TestAnExportIsWholeOrSaysWhatItLacks(t *testing.T) {
 }
 
 func TestAnImportChangesNothingUnlessAllIsValid(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	ctx := patient(t)
 	w := must(device(t, "").CreateWorkspace(ctx, "acme"))
 	must(app.CreateIn[wikiPage](ctx, w, "taken"))

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -87,6 +88,7 @@ func TestRestoreOfLargeHistory(t *testing.T) {
 
 // One author's history exceeds a section, and passes from copy to copy.
 func TestCopiesOfALongHistoryCanBeJoined(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	inLab(t, func(l *lab) {
 		ann, bob, cem := l.trio()
 		a, value := ann.found(grantTo(3, commit.Read), grantTo(4, commit.Read)), strings.Repeat("x", 200<<10)

@@ -4,6 +4,8 @@ package testbed
 import (
 	"flag"
 	"os"
+	"runtime/debug"
+	"slices"
 	"testing"
 )
 
@@ -30,6 +32,21 @@ func Long(t testing.TB) {
 	if !IsWanted() {
 		t.Skip(Skipped)
 	}
+}
+
+// SlowUnderRace skips t under the race detector, unless long tests are wanted. It is the first line of a test that the
+// detector slows down to minutes, and whose subject is not concurrency.
+func SlowUnderRace(t testing.TB) {
+	t.Helper()
+	if IsRace() {
+		Long(t)
+	}
+}
+
+// IsRace reports whether the race detector is on.
+func IsRace() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 // Size returns long if the long tests are on, and otherwise quick.

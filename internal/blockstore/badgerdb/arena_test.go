@@ -8,10 +8,12 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/p2pnode/p2pnode/internal/blockstore/badgerdb"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // The values have the sizes that waste most of an arena. Only a build with 32-bit words can fail.
 func TestTablesFitTheirArena(t *testing.T) {
+	testbed.SlowUnderRace(t)
 	for _, sizes := range [][]int{{200}, {0, 500}, {0, 1250}, {0, 2530}, {0, 8680}, {0, 100_000}} {
 		t.Run(fmt.Sprint(sizes), func(t *testing.T) {
 			largest := sizes[len(sizes)-1]
