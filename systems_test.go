@@ -11,7 +11,7 @@ import (
 )
 
 // TestOtherSystems type-checks every package and test for macOS, Windows and 32-bit ARM. It reads the dependencies' source,
-// which takes a fraction of the time to compile them. make systems also vets and links.
+// which takes a fraction of the time to compile them. The campaign "systems" also vets and links.
 func TestOtherSystems(t *testing.T) {
 	testbed.Long(t)
 	for _, system := range []string{"darwin/arm64", "windows/amd64", "linux/arm"} {

@@ -6,6 +6,7 @@
 //	go run ./testground run bootstrap -procs -peers 10
 //	go run ./testground soak -minutes 10
 //	go run ./testground reach
+//	go run ./testground campaign -short durability
 //
 // With -procs each peer is a daemon in its own process, in real time.
 //
@@ -13,9 +14,12 @@
 package main
 
 import (
+	"slices"
+
 	"github.com/p2pnode/p2pnode/testground/internal/bench"
 	"github.com/p2pnode/p2pnode/testground/internal/campaign"
+	"github.com/p2pnode/p2pnode/testground/internal/catalog"
 	"github.com/p2pnode/p2pnode/testground/internal/runner"
 )
 
-func main() { runner.Main(append(bench.Commands(), campaign.Commands()...)...) }
+func main() { runner.Main(slices.Concat(bench.Commands(), campaign.Commands(), catalog.Commands())...) }

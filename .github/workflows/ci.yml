@@ -1,4 +1,4 @@
-# Each part of .ci/run, on a machine of its own. systems.yml covers Windows and macOS.
+# Each part of .ci/run, on a machine of its own. systems.yml covers Windows and macOS, and nightly.yml runs campaigns.
 name: ci
 on:
   push:
@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [test, lint, race, habits, interop, windows, arm, sim]
+        part: [test, lint, race, interop, sim]
     runs-on: ubuntu-latest
     container:
       # The script installs Debian's packages by name. Tests of power loss and NAT mount disks and make namespaces.
@@ -24,5 +24,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/run ${{ matrix.part }}

@@ -1,6 +1,6 @@
 //go:build campaign
 
-// These tests run deploy/compose.yaml on a real Docker engine: make containers.
+// These tests run deploy/compose.yaml on a real Docker engine: go run ./testground campaign containers.
 package containers
 
 import (
@@ -50,7 +50,7 @@ func override() string {
 
 func newLab(t *testing.T) lab {
 	if !*engine {
-		t.Skip("needs a Docker engine: make containers")
+		t.Skip("needs a Docker engine: go run ./testground campaign containers")
 	}
 	l := lab{t, t.TempDir()}
 	if found := l.sh("docker ps -aq %s; docker volume ls -q %[1]s; docker images -q p2pnode:dev; env | grep ^COMPOSE_ || true", ours); found != "" {

@@ -42,7 +42,7 @@ func TestManual(t *testing.T) {
 func TestCluster(t *testing.T) {
 	l := newLab(t)
 	if l.sh("docker images -q p2pnode-test:cluster") == "" {
-		t.Skip("needs ipfs-cluster: make containers CLUSTER=FOLDER")
+		t.Skip("needs ipfs-cluster: CLUSTER=FOLDER go run ./testground campaign containers")
 	}
 	l.sh("docker tag p2pnode-test:now p2pnode:dev")
 	l.follow(l.manual("flash-crowd compose")[1:3]...)

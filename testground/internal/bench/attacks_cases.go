@@ -47,7 +47,7 @@ const (
 	stockGossip = "gossipsub"
 )
 
-// attackList returns the attacks of `make attacks`.
+// attackList returns the attacks of the campaign "attacks".
 func attackList() []attack {
 	list := append(censors(), majorities()...)
 	list = append(list, attack{

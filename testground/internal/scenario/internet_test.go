@@ -6,7 +6,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
-// A few trials each, so the bounds are wider than the goals of make internet. Waiting for one dead server exceeds them.
+// A few trials each, so the bounds are wider than the goals of the campaign "internet". Waiting for one dead server exceeds them.
 func TestInternet(t *testing.T) {
 	testbed.Long(t)
 	for use, medians := range map[string]map[string]float64{

@@ -90,7 +90,7 @@ func TestUsageLevelsOff(t *testing.T) {
 		return
 	}
 	if *versionsFlag < levelFolders*levelSamples {
-		t.Skip("takes many minutes; make levels runs it")
+		t.Skip("takes many minutes; run it with go run ./testground campaign levels")
 	}
 
 	home := must.Get(filepath.EvalSymlinks(t.TempDir()))

@@ -2,5 +2,5 @@
 //
 // costs.txt lists every route with the kinds of content that its cost may depend on. TestGrowth runs that table while
 // one kind after the other grows tenfold, and counts reads and allocations. TestFullRepo measures a real daemon beside a
-// million files: see `make growth`.
+// million files: see the campaign "growth".
 package growth

@@ -128,7 +128,7 @@ func (b bench) run() {
 	b.figures["ready"] = time.Since(began).Seconds()
 	b.settle()
 	b.figures["start"] = b.cpu()
-	time.Sleep(10 * time.Second) // as long as in make versus, until a daemon counts as idle
+	time.Sleep(10 * time.Second) // as long as in the campaign "versus", until a daemon counts as idle
 	memory, err := b.Memory()
 	must.Succeed(t, err)
 	b.figures["idle"] = float64(memory.RSS) / 1e6

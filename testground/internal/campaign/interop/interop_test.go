@@ -24,7 +24,7 @@ var (
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if !*wanted {
-		fmt.Println("skipped: make interop runs these tests")
+		fmt.Println("skipped: go run ./testground campaign interop runs these tests")
 		return
 	}
 	if testing.Short() {

@@ -49,7 +49,7 @@ type lab struct {
 
 func newLab(t *testing.T) lab {
 	if *binary == "" {
-		t.Skip("run make web")
+		t.Skip("go run ./testground campaign web runs it")
 	}
 	dir := t.TempDir()
 	net := must.Get(netns.Open(netns.Options{Hosts: 4, Parallel: true, Latency: func(_, _ int) time.Duration { return 20 * time.Millisecond },

@@ -46,7 +46,7 @@ const pagesURL = "http://127.0.0.1:8000/"
 // newPeerLab is a lab whose visitor has the pages. Round trips take 50 ms, and the visitor is behind a symmetric NAT, as home is.
 func newPeerLab(t *testing.T) lab {
 	if *pages == "" {
-		t.Skip("run make browsers")
+		t.Skip("go run ./testground campaign browsers runs it")
 	}
 	symmetric := []nat.Options{{Symmetric: true}}
 	hosts := must.Get(netns.Open(netns.Options{Hosts: 4, Parallel: true, Latency: func(_, _ int) time.Duration { return 25 * time.Millisecond },
