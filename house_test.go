@@ -130,7 +130,7 @@ var wrappers = map[string][]string{
 	"github.com/libp2p/go-libp2p$":        {"node/internal/host/p2phost", "node$"}, // libp2p.New, and the type of its options
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},
 	"github.com/libp2p/go-libp2p-pubsub":  {"gossip"},
-	"github.com/ipld/go-car":              {}, // the oracle of internal/content/car
+	"github.com/ipld/go-car":              {"internal/content/car"},
 	"go.opentelemetry.io/otel/sdk":        {"cmd/p2pnode/internal/daemon/otlp"},
 	"github.com/aymanbagabas/go-udiff":    {"internal/base/diff"},
 	"github.com/huin/goupnp":              {"node/internal/host/nat/portmap"},

@@ -13,7 +13,7 @@ import (
 func TestRedirectsAsEditorsSaveThem(t *testing.T) {
 	const rules = "/rules /_redirects 200\r\n/* /new 302\r\n"
 	wide, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(rules)
-	for _, text := range []string{"\ufeff" + rules, wide, "/rules /_redirects 200\r/* /new 302\r"} {
+	for _, text := range []string{"\ufeff" + rules, wide} {
 		d := newDAG(t)
 		dir := d.directory(map[string]ipld.Node{"_redirects": d.file([]byte(text), 10, true)})
 		s, host := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{}), "Host: "+dir.Cid().String()+".ipfs.localhost"

@@ -6,10 +6,10 @@
 //	section  varint(n) | CID | data             n = length of CID and data together
 //	CARv2    pragma | 16 bytes | offset | size | index offset | ... | CARv1 | index
 //
-// It verifies no hashes; callers pass each section to block.Verify. It replaces go-car, its test oracle, because
-// go-car allocates whatever length a section declares.
+// go-car reads archives and writes their headers. Sections are written here, since segments need their exact offsets, and
+// found here in damaged files. No hashes are verified; callers pass each section to block.Verify.
 //
-// Invariant: a Reader's memory grows only with the bytes received, and it returns io.EOF only between sections.
+// Invariant: a Reader holds one section of a bounded size, and returns io.EOF only at the end of a whole archive.
 //
 // Source: https://ipld.io/specs/transport/car/
 package car

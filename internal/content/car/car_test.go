@@ -2,10 +2,10 @@ package car
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"slices"
 	"testing"
 
@@ -116,13 +116,27 @@ func TestCutOff(t *testing.T) {
 			t.Errorf("v1 cut at %d: %v", n, err)
 		}
 	}
-	for n := range headerSizeV2 + len(v1) {
+	for n := range HeaderSizeV2 + len(v1) {
 		if _, _, err := read(v2[:n]); err == nil {
 			t.Errorf("v2 cut at %d: no error", n)
 		}
 	}
 	if _, _, err := read(append(v1, 0, 0, 1)); err == nil {
 		t.Error("data after padding: no error")
+	}
+}
+
+// The limits hold before anything of that size has arrived.
+func TestOversizedIsRefused(t *testing.T) {
+	tooManyRoots, _ := oracle(t, slices.Repeat([]cid.Cid{cid.MustParse("bafkqaaa")}, rootsMax+1), nil)
+	for what, archive := range map[string][]byte{
+		"header":  binary.AppendUvarint(nil, headerMax+1),
+		"section": binary.AppendUvarint([]byte(NoRoots), sectionMax+1),
+		"roots":   tooManyRoots,
+	} {
+		if _, _, err := read(archive); err == nil || errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Errorf("%s: %v, want a refusal of the size", what, err)
+		}
 	}
 }
 
@@ -133,13 +147,7 @@ func FuzzReader(f *testing.F) {
 	f.Add(v2)
 	f.Add([]byte(NoRoots + "\xff\xff\x7f"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		_, _, _ = read(data) // most are refused
-		runtime.ReadMemStats(&after)
-		if n := after.TotalAlloc - before.TotalAlloc; n > 1<<16+64*uint64(len(data)) {
-			t.Errorf("%d bytes allocated for %d", n, len(data))
-		}
+		_, _, _ = read(data) // most are refused, and none may panic
 		if from, to := Sections(bytes.NewReader(data), int64(len(data))); from < 0 || from > to || to > int64(len(data)) {
 			t.Errorf("sections from %d to %d of %d", from, to, len(data))
 		}

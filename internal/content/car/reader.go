@@ -2,25 +2,22 @@ package car
 
 import (
 	"bufio"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/ipfs/go-cid"
+	gocar "github.com/ipld/go-car/v2"
 )
 
-// creditMin is how many bytes a Reader allocates for a declared length before any have arrived.
-const creditMin = 4096
-
-// Reader reads an archive from a stream.
+// Reader reads an archive from a stream. go-car parses it, but returns io.EOF for many a truncated archive too. So a
+// Reader finds the end itself, and takes any io.EOF of go-car for a truncation.
 type Reader struct {
 	Roots []cid.Cid
 
-	in      *bufio.Reader
-	payload *io.LimitedReader // the CARv1 inside a CARv2; nil for version 1
-	credit  int               // bytes that may be allocated ahead of their arrival
+	blocks *gocar.BlockReader
+	in     *bufio.Reader
+	v2     *io.LimitedReader // the part of a CARv2 that ends with its sections; nil for version 1
 }
 
 // source keeps a failure that wraps io.EOF, such as a lost connection, from passing for the end.
@@ -36,85 +33,58 @@ func (s source) Read(p []byte) (int, error) {
 
 // NewReader reads the header of an archive.
 func NewReader(in io.Reader) (*Reader, error) {
-	r := &Reader{in: bufio.NewReader(source{in}), credit: creditMin}
-	head, err := r.in.Peek(headerSizeV2)
+	r := &Reader{in: bufio.NewReader(source{in})}
+	head, err := r.in.Peek(HeaderSizeV2)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-
-	// Of a CARv2, only the CARv1 inside is read.
-	if offset, size, ok := parseV2(head); ok {
-		if _, err := io.CopyN(io.Discard, r.in, offset); err != nil {
-			return nil, cutOff(err)
-		}
-		r.payload = &io.LimitedReader{R: r.in, N: size}
-		r.in = bufio.NewReader(r.payload)
+	if end, ok := EndV2(head); ok {
+		r.v2 = &io.LimitedReader{R: r.in, N: end}
+		r.in = bufio.NewReader(r.v2)
 	}
 
-	header, err := r.frame(headerMax)
+	// "Trusted" only turns off go-car's check of the hashes, which block.Verify would repeat.
+	r.blocks, err = gocar.NewBlockReader(r.in,
+		gocar.MaxAllowedHeaderSize(headerMax), gocar.MaxAllowedSectionSize(sectionMax), gocar.WithTrustedCAR(true))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errHeader, cutOff(err))
+		return nil, fmt.Errorf("missing or invalid CARv1 or CARv2 header: %w", cutOff(err))
 	}
-	if r.Roots, err = parseHeader(header); err != nil {
-		return nil, err
+	r.Roots = r.blocks.Roots
+	if len(r.Roots) > rootsMax {
+		return nil, fmt.Errorf("%d roots exceed the limit of %d", len(r.Roots), rootsMax)
 	}
 	return r, nil
 }
 
 // Next returns the next section, or io.EOF after the last. The caller owns the data.
 func (r *Reader) Next() (cid.Cid, []byte, error) {
-	section, err := r.frame(sectionMax)
-	if err == nil && len(section) == 0 {
-		err = r.skipPadding()
-	}
-	// A CARv2 declares its payload's size, so an earlier end is a truncation.
-	if r.payload != nil && r.payload.N > 0 {
+	err := r.checkEnd()
+	if r.v2 != nil && r.v2.N > 0 { // a CARv2 declares its size, so an earlier end is a truncation
 		err = cutOff(err)
 	}
 	if err != nil {
 		return cid.Undef, nil, err
 	}
-	n, c, err := cid.CidFromBytes(section)
+
+	b, err := r.blocks.Next()
 	if err != nil {
 		return cid.Undef, nil, fmt.Errorf("read section: %w", cutOff(err))
 	}
-	return c, section[n:], nil
+	return b.Cid(), b.RawData(), nil
 }
 
-// frame reads a length and that many bytes.
-func (r *Reader) frame(limit uint64) ([]byte, error) {
-	size, err := binary.ReadUvarint(r.in)
-	if err != nil {
-		return nil, err
-	}
-	if size > limit {
-		return nil, fmt.Errorf("section of %d bytes exceeds the limit of %d", size, limit)
-	}
-
-	// The size is a stranger's claim, so the buffer grows in steps. Each step that arrives raises the credit for the
-	// next.
-	var data []byte
-	for have := 0; have < int(size); have = len(data) {
-		step := min(int(size)-have, r.credit)
-		data = slices.Grow(data, step)[:have+step]
-		if _, err := io.ReadFull(r.in, data[have:]); err != nil {
-			return nil, cutOff(err)
-		}
-		r.credit = min(r.credit+step, sectionMax)
-	}
-	return data, nil
-}
-
-// skipPadding returns io.EOF if only zeros are left. Systems that store pieces of fixed
+// checkEnd returns nil if a section follows, and io.EOF if nothing or only zeros do. Systems that store pieces of fixed
 // sizes pad archives that way.
-func (r *Reader) skipPadding() error {
-	for {
+func (r *Reader) checkEnd() error {
+	for padded := false; ; padded = true {
 		b, err := r.in.ReadByte()
-		if err != nil {
+		switch {
+		case err != nil:
 			return err
-		}
-		if b != 0 {
+		case b != 0 && padded:
 			return errors.New("data follows an empty section")
+		case b != 0:
+			return r.in.UnreadByte()
 		}
 	}
 }

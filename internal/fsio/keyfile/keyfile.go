@@ -46,16 +46,11 @@ func Parse(data []byte) (crypto.PrivKey, error) {
 			key, err = crypto.UnmarshalPrivateKey(bytes.Clone(cut))
 		}
 	}
-
-	// Name the cause where the user can act on it.
-	if _, wide := textfile.FromUTF16(bytes.NewReader(data)); wide {
-		return nil, errors.New("not a private key: PowerShell's > destroys a binary key; export it to a named file, or as PEM")
-	}
 	if errors.Is(err, crypto.ErrRsaKeyTooSmall) || errors.Is(err, crypto.ErrRsaKeyTooBig) {
 		return nil, err
 	}
 	if err != nil {
-		return nil, errors.New("not a private key in libp2p's protobuf encoding or in PEM (PKCS #8)")
+		return nil, errors.New("not a private key in libp2p's protobuf encoding or in PEM (PKCS #8); PowerShell's > destroys the former, so export it to a named file")
 	}
 
 	// An Ed25519 key carries its public half, and a damaged one would sign records that never verify.
@@ -70,7 +65,8 @@ func Parse(data []byte) (crypto.PrivKey, error) {
 // findPEM returns the first private key in a text, or nil. It may be indented, and follow parameters or certificates.
 func findPEM(data []byte) *pem.Block {
 	var text []byte
-	for line := range bytes.Lines(textfile.Decode(data)) {
+	isLineEnd := func(r rune) bool { return r == '\n' || r == '\r' } // RFC 7468 allows either
+	for line := range bytes.FieldsFuncSeq(textfile.Decode(data), isLineEnd) {
 		text = append(append(text, bytes.TrimSpace(line)...), '\n')
 	}
 	block, rest := pem.Decode(text)

@@ -1,94 +1,64 @@
-// Package pskfile reads and writes the file that holds the pre-shared key of a private network.
+// Package pskfile reads and writes the file that holds the pre-shared key of a private network: the key in hex, or the
+// format that other programs call swarm.key (https://github.com/libp2p/specs/blob/master/pnet/Private-Networks-PSK-V1.md).
 //
-// Invariant: no error quotes a part of the key.
+// Invariant: no error quotes a part of the key, so those of libp2p are not passed on.
 package pskfile
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/internal/base/suggest"
+	"github.com/libp2p/go-libp2p/core/pnet"
+
 	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
 )
 
 const (
 	size = 32 // bytes
-	// header begins the first line of the files that other programs call swarm.key. The second
-	// is the encoding of the key that follows
-	// (https://github.com/libp2p/specs/blob/master/pnet/Private-Networks-PSK-V1.md).
-	header = "/key/swarm/psk/"
-	binary = "/bin/"
+	// header is the first line of a swarm.key. The second names the encoding of the key that follows.
+	header = "/key/swarm/psk/1.0.0/"
 )
 
 // Encode returns the content of a file for a key, in libp2p's format.
-func Encode(key []byte) []byte { return fmt.Appendf(nil, "%s1.0.0/\n/base16/\n%x\n", header, key) }
+func Encode(key []byte) []byte { return fmt.Appendf(nil, "%s\n/base16/\n%x\n", header, key) }
 
 // Decode returns the key in the content of a psk_file.
 func Decode(data []byte) ([]byte, error) {
-	if key := decode(data); len(key) == size { // a binary key is no text
-		return key, nil
+	text := string(textfile.Decode(data))
+	words := strings.Fields(text)
+	if len(words) < 2 || !strings.HasPrefix(words[0], "/key/swarm/psk/") {
+		return decodeHex(strings.Join(words, ""))
 	}
-	data = textfile.Decode(data)
-	key := decode(data)
-	if len(key) != size {
-		return nil, fmt.Errorf("not a key of %d bytes in hex: %s", size, keyDefect(string(data)))
+
+	// libp2p allows no white space but its two line ends, and needs the padding of base64.
+	encoding := words[1]
+	encoded := strings.Join(words[2:], "") + "="
+	if encoding == "/bin/" {
+		_, rest, _ := strings.Cut(text, encoding)
+		_, encoded, _ = strings.Cut(rest, "\n")
+	}
+	file := []byte(header + "\n" + encoding + "\n" + encoded)
+
+	// libp2p ignores what follows the key, so one digit too many would silently give another key. A file that is not too
+	// long has no key without its last digit.
+	key, err := pnet.DecodeV1PSK(bytes.NewReader(file))
+	digits := bytes.TrimRight(file, "=\r\n")
+	if _, short := pnet.DecodeV1PSK(bytes.NewReader(digits[:len(digits)-1])); err != nil || short == nil {
+		return nil, fmt.Errorf("the header must be followed by a line /base16/, /base64/ or /bin/, and a key of %d bytes in that encoding", size)
 	}
 	return key, nil
 }
 
-// keyDefect says why text is no key, and quotes nothing that could be part of one.
-func keyDefect(text string) string {
-	words := strings.Fields(text)
-	if len(words) > 0 && strings.HasPrefix(words[0], header) {
-		if len(words) < 2 || words[1] != "/base16/" {
-			return "the header must be followed by a line /base16/, /base64/ or /bin/ and the key in that encoding"
-		}
-		words = words[2:]
+func decodeHex(digits string) ([]byte, error) {
+	key, err := hex.DecodeString(digits)
+	if _, stray := errors.AsType[hex.InvalidByteError](err); stray {
+		return nil, errors.New("not a key in hex: it has other characters than 0-9 and a-f")
 	}
-	digits := strings.Join(words, "")
-	rest := strings.TrimLeft(digits, "0123456789abcdefABCDEF")
-	if rest == "" {
-		return fmt.Sprintf("it has %d digits, not %d", len(digits), 2*size)
+	if err != nil || len(key) != size {
+		return nil, fmt.Errorf("not a key in hex: it has %d digits, not %d", len(digits), 2*size)
 	}
-	return cmp.Or(suggest.Stray(rest), fmt.Sprintf("character %d is not a hex digit", len(digits)-len(rest)+1))
-}
-
-// decode decodes bare hex, or libp2p's format in any of its encodings. The caller must check the result's length: it
-// is not size if data is no key.
-func decode(data []byte) []byte {
-	words := bytes.Fields(data)
-	if len(words) < 2 || !bytes.HasPrefix(words[0], []byte(header)) {
-		return decodeHex(words)
-	}
-	switch string(words[1]) {
-	case "/base16/":
-		return decodeHex(words[2:])
-	case "/base64/":
-		text := strings.TrimRight(string(bytes.Join(words[2:], nil)), "=")
-		key, err := base64.RawStdEncoding.DecodeString(text)
-		if err != nil {
-			return nil
-		}
-		return key
-	case binary:
-		_, rest, _ := bytes.Cut(data, words[1])
-		_, key, _ := bytes.Cut(rest, []byte("\n"))
-		if len(key) > size && len(bytes.TrimRight(key[size:], "\r\n")) == 0 { // an editor has ended the line
-			key = key[:size]
-		}
-		return key
-	}
-	return nil
-}
-
-func decodeHex(words [][]byte) []byte {
-	key, err := hex.DecodeString(string(bytes.Join(words, nil)))
-	if err != nil {
-		return nil
-	}
-	return key
+	return key, nil
 }

@@ -41,8 +41,7 @@ type pasted struct {
 }
 
 func reduce(s string) pasted {
-	s = strings.ReplaceAll(s[:min(len(s), TextSizeMax)], "\x00", "") // leaves the ASCII of UTF-16 and UTF-32
-	s = regexp.MustCompile(markup).ReplaceAllString(s, " ")
+	s = regexp.MustCompile(markup).ReplaceAllString(s[:min(len(s), TextSizeMax)], " ")
 	var letters strings.Builder
 	var ends []int
 	for word := range strings.FieldsFuncSeq(s, isGap) {

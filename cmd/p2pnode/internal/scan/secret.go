@@ -63,10 +63,7 @@ func SecretIn(data []byte) Secret {
 	if isBinaryKey(data) {
 		return privateKey
 	}
-	text := bytes.TrimPrefix(data, []byte("\ufeff"))
-	if bytes.IndexByte(data[:min(len(data), 4)], 0) >= 0 { // it may be UTF-16, as PowerShell writes
-		text = textfile.Decode(data)
-	}
+	text := textfile.Decode(data)
 	switch {
 	case bytes.IndexByte(text, 0) >= 0:
 		return ""

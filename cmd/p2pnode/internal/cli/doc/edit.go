@@ -51,17 +51,18 @@ func docEditCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-func (a *app) asUTF8(r io.Reader) io.Reader {
-	text, converted := textfile.FromUTF16(r)
-	if converted {
-		a.Note("converted the text from UTF-16 to UTF-8")
+// readValue reads a text for a document. That keeps UTF-8 byte for byte, with its byte order mark.
+func readValue(r io.Reader) (string, error) {
+	input, err := readInput(r)
+	if err != nil || utf8.ValidString(input) {
+		return input, err
 	}
-	return text
+	return string(textfile.Decode([]byte(input))), nil
 }
 
 // editText replaces a text. It reads the input before it opens the repo, which the writer of a pipe may have open.
 func (a *app) editText(ctx context.Context, at control.DocPath, flags editFlags, r io.Reader) error {
-	text, err := readInput(a.asUTF8(r))
+	text, err := readValue(r)
 	if err != nil {
 		return err
 	}

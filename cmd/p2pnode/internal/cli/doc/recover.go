@@ -38,8 +38,7 @@ func (a *app) readRecoveryKey(path string) (replica.RecoveryKey, error) {
 		defer f.Close()
 		in = f
 	}
-	decoded, _ := textfile.FromUTF16(in) // as PowerShell writes files
-	text, err := io.ReadAll(io.LimitReader(decoded, cardSizeMax))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(in), cardSizeMax))
 	if err != nil {
 		return replica.RecoveryKey{}, fmt.Errorf("read recovery key: %w", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/base/suggest"
+	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
 )
 
 func docSetCommand(a *app) *cobra.Command {
@@ -68,12 +69,8 @@ func docSetCommand(a *app) *cobra.Command {
 	return cmd
 }
 
-const (
-	// byteOrderMark begins the files of some Windows programs.
-	byteOrderMark = "\ufeff"
-	// nearlyJSON matches a malformed object or array, and a quoted key in braces behind a comment or other text.
-	nearlyJSON = `(?s)^\s*(\{.*:.*\}|\[.*[,"'“”].*\])\s*$|^\s*[\[{]\s*"|\{\s*"[^"]*"\s*:`
-)
+// nearlyJSON matches a malformed object or array, and a quoted key in braces behind a comment or other text.
+const nearlyJSON = `(?s)^\s*(\{.*:.*\}|\[.*[,"'“”].*\])\s*$|^\s*[\[{]\s*"|\{\s*"[^"]*"\s*:`
 
 // warnReplaced says that a text has replaced a map or list, however little it looked like JSON.
 func (a *app) warnReplaced(what string) {
@@ -84,9 +81,9 @@ func (a *app) warnReplaced(what string) {
 
 // appendInput adds standard input to the arguments. A text keeps its final newline, and JSON does not.
 func (a *app) appendInput(args []string, kind string) ([]string, error) {
-	input, err := readInput(a.asUTF8(a.Stdin))
-	if bare := strings.TrimPrefix(input, byteOrderMark); kind != "text" && json.Valid([]byte(bare)) {
-		input = strings.TrimSpace(bare)
+	input, err := readValue(a.Stdin)
+	if bare := textfile.Decode([]byte(input)); kind != "text" && json.Valid(bare) {
+		input = strings.TrimSpace(string(bare))
 	}
 	return append(args, input), err
 }

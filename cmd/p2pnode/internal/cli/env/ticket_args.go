@@ -62,8 +62,7 @@ func (a *Env) readPasted() (text string, _ error) {
 	limited := io.LimitReader(a.Stdin, ticket.TextSizeMax)
 	tty, ok := a.Stdin.(*os.File)
 	if !ok || terminalOf(tty) == nil {
-		decoded, _ := textfile.FromUTF16(limited)
-		all, err := io.ReadAll(decoded)
+		all, err := io.ReadAll(textfile.NewReader(limited))
 		return string(all), err
 	}
 

@@ -10,7 +10,8 @@ func TestEditConfig(t *testing.T) {
 		{"", "network", "network = 'v'\n"},
 		{"# only a comment", "network", "# only a comment\nnetwork = 'v'\n"},
 		{"network = \"a # b\" # c\nmdns = true\n", "network", "network = 'v' # c\nmdns = true\n"},
-		{"  \"network\"   =   'old'", "network", "network = 'v'\n"},
+		{"  \"network\"   =   'old'", "network", "network = 'v'"},
+		{"network = 'a'  # b\r\nmdns = true\r\n", "network", "network = 'v'  # b\r\nmdns = true\r\n"},
 		{"network = '''\nmany\nlines'''\n# end\n", "network", "network = 'v'\n# end\n"},
 		{"# network = 'no'\ngateway = 'network = x'\n", "network", "# network = 'no'\ngateway = 'network = x'\nnetwork = 'v'\n"},
 	} {

@@ -2,7 +2,6 @@ package config
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,6 +21,9 @@ const fileName = "config.toml"
 
 // retiredKey is a setting of earlier releases, which a file may still have. It is ignored.
 const retiredKey = "gateway_owners"
+
+// backslashAdvice is for a Windows path in a TOML string.
+const backslashAdvice = `a backslash in double quotes begins an escape: put a Windows path in single quotes, 'C:\keys\psk.key', or write it with /`
 
 // Save sets one key in the configuration file of the repo in dir, keeping its comments
 // and order. In text, commas separate the members of a list.
@@ -116,10 +118,10 @@ func readStatement(path, key string) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	lines := strings.SplitAfter(string(data), "\n")
-	if start, end, found := findStatement(lines, key); found {
-		return parseFile(path, []byte(strings.Join(lines[start:end], "")))
+	if start, end, found := findStatement(string(data), key); found {
+		return parseFile(path, data[start:end])
 	}
+	lines := strings.Split(string(data), "\n")
 	if slices.ContainsFunc(lines, func(line string) bool { return assigns(line, key) }) {
 		return nil, invalid("edit the file", "read %s: the value of %s is not valid TOML", path, key)
 	}
@@ -130,25 +132,38 @@ func readStatement(path, key string) (map[string]any, error) {
 // from parsing, they are replaced by spaces.
 func readTOML(path string) ([]byte, error) {
 	data, err := readText(path)
-	if err == nil && !parses(string(data)) {
-		if plain := bytes.ReplaceAll(data, []byte("\u00a0"), []byte(" ")); parses(string(plain)) {
+	if err == nil && !parses(data) {
+		if plain := bytes.ReplaceAll(data, []byte("\u00a0"), []byte(" ")); parses(plain) {
 			return plain, nil
 		}
 	}
 	return data, err
 }
 
+func parses(data []byte) bool {
+	var file map[string]any
+	return toml.Unmarshal(data, &file) == nil
+}
+
+// syntaxError is the parser's error with its position.
+func syntaxError(path string, data []byte, err error) error {
+	at, ok := errors.AsType[*toml.DecodeError](err)
+	if !ok {
+		return invalid("", "read %s: %v", path, err)
+	}
+
+	row, column := at.Position()
+	hint := ""
+	if lines := strings.Split(string(data), "\n"); row <= len(lines) && strings.Contains(lines[row-1], `\`) {
+		hint = backslashAdvice
+	}
+	return invalid(hint, "read %s:%d:%d: %v", path, row, column, err)
+}
+
 func parseFile(path string, data []byte) (map[string]any, error) {
 	var file map[string]any
 	if err := toml.Unmarshal(data, &file); err != nil {
-		var at *toml.DecodeError
-		if errors.As(err, &at) {
-			row, col := at.Position()
-			lines := strings.Split(string(data), "\n")
-			cause := syntaxCause(lines[min(max(row, 1), len(lines))-1])
-			return nil, invalid("", "read %s:%d:%d: %s", path, row, col, cmp.Or(cause, err.Error()))
-		}
-		return nil, invalid("", "read %s: %v", path, err)
+		return nil, syntaxError(path, data, err)
 	}
 
 	delete(file, retiredKey)

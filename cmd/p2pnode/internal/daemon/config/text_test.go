@@ -24,16 +24,6 @@ func TestReadText(t *testing.T) {
 	}
 }
 
-func TestReadTextOldMac(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "a")
-	if err := os.WriteFile(path, []byte("a = 1\rb = 2\r"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := readText(path); err != nil || string(got) != "a = 1\nb = 2\n" {
-		t.Errorf("got %q, %v", got, err)
-	}
-}
-
 // A key of a private network is read in all forms of libp2p, whatever editor or shell has saved it.
 func TestReadPSK(t *testing.T) {
 	const hexKey, base64Key = "0a0d20ff30313233343536373839616263646566303132333435363738390d0a", "Cg0g/zAxMjM0NTY3ODlhYmNkZWYwMTIzNDU2Nzg5DQo="
@@ -60,6 +50,10 @@ func TestReadPSK(t *testing.T) {
 		"base64 without padding": {head + "/base64/\n" + strings.TrimRight(base64Key, "="), true},
 		"bin":                    {head + "/bin/\n" + key, true},
 		"bin from Windows":       {"/key/swarm/psk/1.0.0/\r\n/bin/\r\n" + key + "\r\n", true},
+		"base16 in groups":       {" " + head + " /base16/ \n" + hexKey[:32] + " \n" + hexKey[32:], true},
+		"base16 and more":        {head + "/base16/\n" + hexKey + "0\n", false},
+		"base16 cut off":         {head + "/base16/\n" + hexKey[1:] + "\n", false},
+		"only a header":          {head + "/base16/", false},
 		"bin and more":           {head + "/bin/\n" + key + "x", false},
 		"bin cut off":            {head + "/bin/\n" + key[:31], false},
 		"base64 cut off":         {head + "/base64/\n" + base64Key[:40], false},

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -60,30 +61,35 @@ func TestLinesWithOneMeaningAreTaken(t *testing.T) {
 
 func TestRefusalsNameTheCause(t *testing.T) {
 	for line, want := range map[string]string{
-		`network = “garden”`:                "curly quote",
-		`network = "garden”`:                "curly quote",
 		`gateway_hosts = ["“a.example”"]`:   "curly quote",
 		`psk_file = "“psk.key”"`:            "curly quote",
 		`network = "my–net"`:                "typographic dash",
 		"network = \"net\u200b\"":           "invisible",
-		`network ＝ "net"`:                   "full-width",
 		`psk_file = "C:\Users\ann\psk.key"`: "backslash",
 		`psk_file = "C:\new\test.key"`:      "backslash",
 		`psk_file = "$HOME/psk.key"`:        "not expanded",
 		`psk_file = "missing.key"`:          "current folder, then the repo",
-		`storage_max = 1,5GB`:               "needs quotes: storage_max = '1,5GB'",
-		`traces = http://me:sesame@host`:    "needs quotes: traces = '…'",
 		`storage_max = "1,500GB"`:           "write 1500 or 1.5",
 		`limit_up = "2mb"`:                  "bits or bytes",
-		`mdns = False`:                      "lower case",
-		`mdns: false`:                       "key = value",
-		`; comment`:                         "begins with #",
-		"# caf\xe9":                         "not UTF-8",
 		"[node]\nmdns = false":              "is a table",
 	} {
 		_, err := loadLine(t, line)
 		if e, ok := err.(*Error); !ok || !strings.Contains(e.Message+e.Hint, want) {
 			t.Errorf("%s: %#v, want %q", line, err, want)
+		}
+	}
+}
+
+// A line that is no TOML is refused with its position, and without its value, which may be a password.
+func TestSyntaxErrorsNameThePlace(t *testing.T) {
+	for _, line := range []string{
+		`network = “sesame”`, `network = "sesame”`, `network ＝ "sesame"`, `storage_max = 1,5GB`, `traces = http://me:sesame@host`,
+		`mdns = False`, `mdns: false`, `; comment`, "# caf\xe9",
+	} {
+		_, err := loadLine(t, line)
+		e, ok := errors.AsType[*Error](err)
+		if !ok || !strings.Contains(e.Message, fileName+":1:") || strings.Contains(e.Message+e.Hint, "sesame") {
+			t.Errorf("%s: %#v, want its position and not its value", line, err)
 		}
 	}
 }

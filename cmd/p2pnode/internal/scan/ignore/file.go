@@ -23,8 +23,15 @@ func readLines(file string, report *Report) (lines []string, err error) {
 		return nil, fmt.Errorf("read ignore rules: %w", err)
 	}
 
-	for i, line := range strings.Split(text, "\n") {
-		line = trimSpaces(strings.TrimSuffix(line, "\r"))
+	// A misread rule would publish a file, so two forms are read that git does not know: lines that end in CR alone, and
+	// the byte order marks of joined files. Beside an LF, a CR may be part of a name, as in macOS's "Icon\r".
+	lineEnd := "\n"
+	if !strings.Contains(text, lineEnd) {
+		lineEnd = "\r"
+	}
+
+	for i, line := range strings.Split(text, lineEnd) {
+		line = trimSpaces(strings.TrimSuffix(strings.TrimLeft(line, "\ufeff"), "\r"))
 		if line == "" || line[0] == '#' {
 			continue
 		}

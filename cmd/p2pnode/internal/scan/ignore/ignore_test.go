@@ -59,7 +59,7 @@ func includedBy(t *testing.T, root string, o Options, excludes func(Rules, strin
 
 func TestEncodings(t *testing.T) {
 	for what, text := range map[string]string{
-		"plain": "a\nb", "CRLF": "a\r\nb\r\n", "CR": "a\rb\r", "BOM": "\ufeffa\nb\n", "spaces": "a  \nb \r\n#c\n",
+		"plain": "a\nb", "CRLF": "a\r\nb\r\n", "CR": "a\rb\r", "joined": "\ufeffa\n\ufeffb\n", "BOM": "\ufeffa\nb\n", "spaces": "a  \nb \r\n#c\n",
 		"UTF-16LE": "\xff\xfea\x00\r\x00\n\x00b\x00", "UTF-16BE": "\xfe\xff\x00a\x00\n\x00b", "Latin-1": "# caf\xe9\na\nb\n",
 	} {
 		dir := t.TempDir()
