@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -127,7 +128,7 @@ func TestGarbage(t *testing.T) {
 			publish := announcer(t, h, "crdt/"+hex.EncodeToString(tag[:]))
 			return func(ctx context.Context, i byte) error {
 				forged := docwire.Announcement{Commits: 2, Heads: []docwire.Head{{ID: commit.ID{i}, Author: docs(t, n).Author()}}}
-				return publish(ctx, forged.Append(nil))
+				return publish(ctx, must.Get(forged.Seal(d.ID(), h.ID())))
 			}
 		},
 	} {

@@ -63,7 +63,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -154,8 +153,7 @@ type Options struct {
 	// Recovery is the card of the recovery key for new documents, from "p2pnode doc recovery-key". Default: a new key
 	// for each, which [Doc.RecoveryKey] returns.
 	Recovery string
-	// Logger receives the node's log. Default: discarded, except that a warning about the app's own types goes to
-	// [slog.Default].
+	// Logger receives the node's log. Default: discarded.
 	Logger *slog.Logger
 }
 
@@ -167,13 +165,11 @@ type App struct {
 	internet bool
 	keepers  []peer.AddrInfo
 	recovery *commit.Card
-	logger   *slog.Logger // or nil
-	checked  sync.Map     // the types that warnOfMovedKeys has seen
 }
 
 // Open starts a node that keeps its key and documents in the folder dir, or in memory for "". The App must be closed.
 func Open(ctx context.Context, dir string, o Options) (_ *App, err error) {
-	a := &App{owned: true, internet: o.Internet, logger: o.Logger}
+	a := &App{owned: true, internet: o.Internet}
 	for _, addr := range o.Keepers {
 		keeper, err := parsePeer("keeper address", addr)
 		if err != nil {

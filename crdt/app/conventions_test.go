@@ -3,12 +3,8 @@ package app_test
 import (
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"net/url"
-	"os"
-	"path/filepath"
 	"reflect"
-	"strings"
 	"sync"
 	"testing"
 
@@ -40,24 +36,6 @@ func TestAJSONKeyHoldsBesideADocTag(t *testing.T) {
 	}
 	update(ctx, d, func(n *note) { n.Old = "" })
 	same(t, must(d.Read(ctx)).Value.Old, "")
-}
-
-func TestAnAppIsWarnedOfAKeyThatAnOldReleaseMisses(t *testing.T) {
-	type note struct {
-		Body  string `json:"body" doc:",text"`
-		Named string `json:"named" doc:"Named,text"`
-	}
-	ctx, o, log := patient(t), local(), must(os.Create(filepath.Join(t.TempDir(), "log")))
-	defer log.Close()
-	o.Logger = slog.New(slog.NewTextHandler(log, nil))
-	a := must(app.Open(ctx, "", o))
-	must(app.Create[holder[app.List[note]]](ctx, a, "doc"))
-	loadAs[holder[[]note]](t, a)
-	check(a.Close())
-	got := string(must(os.ReadFile(log.Name())))
-	if strings.Count(got, "miss the new values") != 1 || !strings.Contains(got, "note.Body with_such_devices=Body,text without=body,text") {
-		t.Errorf("the log is %s", got)
-	}
 }
 
 type Meta struct{ Owner, Room string }

@@ -161,7 +161,6 @@ func compileRoot[T any](a *App) (*codec, error) {
 	if c.form != formStruct && c.form != formMap && (c.form != formHandle || c.of == docvalue.Text) {
 		return nil, unsupported(t, "document", "it must be a struct, a map or a collection")
 	}
-	a.warnOfMovedKeys(c)
 
 	if declarer, ok := any(new(T)).(interface{ Formats() Formats }); ok {
 		formats := maps.Clone(declarer.Formats())
@@ -308,16 +307,6 @@ func (d *Doc[T]) WaitKept(ctx context.Context, v Version) error {
 	}
 	return d.doc.WaitKept(ctx, heads...)
 }
-
-// Synced is the former name of WaitDelivered.
-//
-// Deprecated: Use [Doc.WaitDelivered].
-func (d *Doc[T]) Synced(ctx context.Context, v Version) error { return d.WaitDelivered(ctx, v) }
-
-// Kept is the former name of WaitKept.
-//
-// Deprecated: Use [Doc.WaitKept].
-func (d *Doc[T]) Kept(ctx context.Context, v Version) error { return d.WaitKept(ctx, v) }
 
 // Blob refers to an attachment, and has its Name and Size. The zero value is none.
 //

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"reflect"
 	"slices"
@@ -45,7 +44,7 @@ type fieldTag struct {
 	key     string // or ""
 	options []string
 	skip    bool
-	// misread means that releases up to 0.3.0 passed over the json key because of the doc tag, and used the field's name.
+	// misread means that a stored value may lie under the field's name: releases up to 0.3.0 passed over a json key beside a doc tag.
 	misread bool
 }
 
@@ -311,25 +310,4 @@ func (c *codec) storedPath(n *docvalue.Node, path []string) []string {
 		n = n.Get(path[i])
 	}
 	return path
-}
-
-// warnOfMovedKeys logs, once per type, the fields whose new values release 0.3.0 misses. No key suits both that release
-// and a version of the app without the doc tag, and a document does not show which of them its members run.
-func (a *App) warnOfMovedKeys(c *codec) {
-	if c == nil {
-		return
-	}
-	if _, seen := a.checked.LoadOrStore(c.t, true); seen {
-		return
-	}
-	a.warnOfMovedKeys(c.elem)
-	for _, f := range c.fields {
-		declared := c.t.FieldByIndex(f.index)
-		if tag := tagOf(declared); tag.misread && f.key == tag.key {
-			options := declared.Tag.Get("doc")
-			cmp.Or(a.logger, slog.Default()).Warn("devices with p2pnode 0.3.0 miss the new values of a field; give its key in the doc tag",
-				"field", c.t.String()+"."+declared.Name, "with_such_devices", declared.Name+options, "without", tag.key+options)
-		}
-		a.warnOfMovedKeys(f.codec)
-	}
 }

@@ -91,20 +91,6 @@ func (d *Doc) headsToKeep(ctx context.Context, named []commit.ID) ([]commit.ID, 
 	return named, nil
 }
 
-// Synced is the former name of WaitKept.
-//
-// Deprecated: Use [Doc.WaitKept].
-func (d *Doc) Synced(ctx context.Context, heads ...commit.ID) error {
-	return d.WaitKept(ctx, heads...)
-}
-
-// Delivered is the former name of WaitDelivered.
-//
-// Deprecated: Use [Doc.WaitDelivered].
-func (d *Doc) Delivered(ctx context.Context, heads ...commit.ID) error {
-	return d.WaitDelivered(ctx, heads...)
-}
-
 // ErrUnreachable means that a document has other members, and that none of them could be synced with.
 var ErrUnreachable = stream.ErrUnreachable
 

@@ -23,6 +23,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/crdt/reconcile"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // liar is a peer that a test plays, in the topic of a document.
@@ -112,30 +113,23 @@ func TestForgedAnnouncements(t *testing.T) {
 		stranger := announce(3, b, crdt.Head{ID: h.ID, Signature: commit.Sign(keyOf(3), d.ID(), h.ID)})
 		junk := announce(2, b, h)
 		junk.Blocks[0], _ = commit.Block([]byte("no commit"))
-		seal := func(a wire.Announcement, doc commit.ID, from peer.ID) []byte {
-			data, err := a.Seal(doc, from)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return data
-		}
+		seal := func(a wire.Announcement) []byte { return x.seal(d.ID(), a) }
 		for name, c := range map[string]struct {
 			data []byte
 			want replica.Verdict
 			says replica.FaultKind
 		}{
-			"good":             {seal(good, d.ID(), x.host.ID()), replica.Accept, 0},
+			"good":             {seal(good), replica.Accept, 0},
 			"plain":            {good.Append(nil), replica.Ignore, 0},
-			"sealed forgery":   {seal(unsigned, d.ID(), x.host.ID()), replica.Reject, fault.DocForged},
-			"another key":      {seal(good, foreign.ID(), x.host.ID()), replica.Reject, fault.DocMalformed},
-			"republished":      {seal(good, d.ID(), a.host.ID()), replica.Reject, fault.DocMalformed},
-			"no message":       {[]byte{1, 2, 3}, replica.Reject, fault.DocMalformed},
+			"another key":      {x.seal(foreign.ID(), good), replica.Reject, fault.DocMalformed},
+			"republished":      {must.Get(good.Seal(d.ID(), a.host.ID())), replica.Reject, fault.DocMalformed},
+			"no message":       {[]byte{2, 2, 3}, replica.Reject, fault.DocMalformed},
 			"newer version":    {[]byte{3, 2, 3}, replica.Ignore, 0},
-			"bad signature":    {unsigned.Append(nil), replica.Reject, fault.DocForged},
-			"another's name":   {stolen.Append(nil), replica.Reject, fault.DocForged},
-			"another document": {announceBytes(2, fb, fh), replica.Reject, fault.DocForged},
-			"no writer":        {stranger.Append(nil), replica.Ignore, 0},
-			"junk along":       {junk.Append(nil), replica.Reject, fault.DocMalformed},
+			"bad signature":    {seal(unsigned), replica.Reject, fault.DocForged},
+			"another's name":   {seal(stolen), replica.Reject, fault.DocForged},
+			"another document": {seal(announce(2, fb, fh)), replica.Reject, fault.DocForged},
+			"no writer":        {seal(stranger), replica.Ignore, 0},
+			"junk along":       {seal(junk), replica.Reject, fault.DocMalformed},
 		} {
 			if got := x.verdict(c.data); got != c.want {
 				t.Errorf("%s: got verdict %v, want %v", name, got, c.want)
@@ -145,7 +139,7 @@ func TestForgedAnnouncements(t *testing.T) {
 				t.Errorf("%s: got reports %q, want %q", name, list, c.says)
 			}
 		}
-		if err := x.topic.Publish(l.ctx, good.Append(nil)); err != nil {
+		if err := x.topic.Publish(l.ctx, seal(good)); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -158,9 +152,9 @@ func TestForgedAnnouncements(t *testing.T) {
 	})
 }
 
-func announceBytes(n byte, b block.Block, h crdt.Head) []byte {
-	a := announce(n, b, h)
-	return a.Append(nil)
+// seal returns an announcement as the liar publishes it.
+func (x *liar) seal(doc commit.ID, a wire.Announcement) []byte {
+	return must.Get(a.Seal(doc, x.host.ID()))
 }
 
 // bundle makes the bytes of a bundle with one section.

@@ -29,7 +29,7 @@ func TestJudge(t *testing.T) {
 		x := l.liar(3, d.ID(), a)
 		say := func(b block.Block, h crdt.Head) {
 			t.Helper()
-			if err := x.topic.Publish(l.ctx, announceBytes(2, b, h)); err != nil {
+			if err := x.topic.Publish(l.ctx, x.seal(d.ID(), announce(2, b, h))); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()

@@ -114,11 +114,6 @@ func (d *privateDoc) noteKeeping(s *stored.State) {
 	}
 }
 
-// Kept is the former name of IsKeeper.
-//
-// Deprecated: Use [Doc.IsKeeper].
-func (d *Doc) Kept() bool { return d.IsKeeper() }
-
 // IsKeeper reports whether this node stores the document as its keeper.
 func (d *Doc) IsKeeper() bool {
 	p, ok := d.asPrivate()

@@ -26,8 +26,8 @@ type recorder struct {
 	announcements int
 }
 
-// recorder answers requests by reply. A legacy one has no hello.
-func (l *lab) recorder(doc commit.ID, member *person, legacy bool, reply func(wire.Request) []byte) *recorder {
+// recorder answers requests by reply.
+func (l *lab) recorder(doc commit.ID, member *person, reply func(wire.Request) []byte) *recorder {
 	x := &recorder{liar: l.liar(9, doc, member)}
 	l.hub.mu.Lock()
 	x.topic.judge = func(_ context.Context, m replica.Message) replica.Verdict {
@@ -48,9 +48,7 @@ func (l *lab) recorder(doc commit.ID, member *person, legacy bool, reply func(wi
 		s.Write(reply(r))
 	}
 	x.host.SetStreamHandler(wire.Protocol, handle)
-	if !legacy {
-		x.host.SetStreamHandler(wire.HelloProtocol, handle)
-	}
+	x.host.SetStreamHandler(wire.HelloProtocol, handle)
 	return x
 }
 
@@ -83,23 +81,21 @@ func TestStrangerLearnsNothing(t *testing.T) {
 	}
 	for name, reply := range replies {
 		t.Run(name, func(t *testing.T) {
-			for _, legacy := range []bool{false, true} {
-				inLab(t, func(l *lab) {
-					a := l.person(1, replica.Options{})
-					d := a.create("notes", writer(2))
-					blocks, heads := genesis(t, l, a, d)
-					b, h := made(t, 2, d.ID(), blocks, heads, set("k", 1))
-					overheard := bundle(t, []crdt.Head{h}, b)
-					x := l.recorder(d.ID(), a, legacy, func(r wire.Request) []byte { return reply(r, overheard) })
-					if err := x.topic.Publish(l.ctx, announceBytes(2, b, h)); err != nil {
-						t.Fatal(err)
-					}
-					time.Sleep(time.Minute) // of virtual time, for periodic pulls
-					first, last := d.ID(), edit(t, d, set("k", "a private text"))
-					time.Sleep(2 * time.Minute)
-					x.learnedNothing(t, first[:], last[:], []byte("a private text"))
-				})
-			}
+			inLab(t, func(l *lab) {
+				a := l.person(1, replica.Options{})
+				d := a.create("notes", writer(2))
+				blocks, heads := genesis(t, l, a, d)
+				b, h := made(t, 2, d.ID(), blocks, heads, set("k", 1))
+				overheard := bundle(t, []crdt.Head{h}, b)
+				x := l.recorder(d.ID(), a, func(r wire.Request) []byte { return reply(r, overheard) })
+				if err := x.topic.Publish(l.ctx, x.seal(d.ID(), announce(2, b, h))); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Minute) // of virtual time, for periodic pulls
+				first, last := d.ID(), edit(t, d, set("k", "a private text"))
+				time.Sleep(2 * time.Minute)
+				x.learnedNothing(t, first[:], last[:], []byte("a private text"))
+			})
 		})
 	}
 }
@@ -127,59 +123,6 @@ func TestReadersProveTheID(t *testing.T) {
 			t.Errorf("one commit took %d bytes, the document %d", more, whole)
 		}
 		blameless(t, a, b, c)
-	})
-}
-
-// A peer that cannot read sealed announcements gets edits at once, also relayed ones and the last one
-// of a node that stops.
-func TestLegacyPeerIsNudged(t *testing.T) {
-	inLab(t, func(l *lab) {
-		quiet := replica.Options{Interval: time.Hour}
-		a, b, old := l.person(1, quiet), l.person(2, quiet), l.person(3, quiet)
-		old.host.RemoveStreamHandler(wire.HelloProtocol)
-		da := a.create("notes", writer(2))
-		l.connect(a, b)
-		l.connect(a, old)
-		db, dold := b.open(da.ID().String()), old.open(da.ID().String())
-		time.Sleep(5 * time.Second) // of virtual time, for the first pulls to end
-		l.hub.mu.Lock()
-		for _, topic := range l.hub.topics {
-			if topic.host == old.host {
-				topic.judge = nil
-			}
-		}
-		l.hub.mu.Unlock()
-		for i, d := range []*replica.Doc{da, db, da} {
-			edit(t, d, set("k", i))
-			within(t, time.Second, da, db, dold)
-		}
-		time.Sleep(time.Second)
-		edit(t, da, set("k", "last"))
-		a.stop()
-		within(t, time.Second, db, dold)
-		blameless(t, b, old)
-	})
-}
-
-// A plain announcement is applied, and reaches other members sealed.
-func TestPlainAnnouncementIsResealed(t *testing.T) {
-	inLab(t, func(l *lab) {
-		a, b := l.person(1, replica.Options{Interval: time.Hour}), l.person(3, replica.Options{Interval: time.Hour})
-		da := a.create("notes", writer(2))
-		l.connect(a, b)
-		db := b.open(da.ID().String())
-		x := l.liar(2, da.ID(), a)
-		time.Sleep(5 * time.Second) // of virtual time, for the first pulls to end
-		blocks, heads := genesis(t, l, a, da)
-		c, h := made(t, 2, da.ID(), blocks, heads, set("k", 1))
-		if v := x.verdict(announceBytes(2, c, h)); v != replica.Ignore {
-			t.Errorf("verdict %v lets the topic forward plain text", v)
-		}
-		within(t, time.Second, da, db)
-		if v := view(t, db); v["k"] != int64(1) {
-			t.Errorf("the other member has %v", v)
-		}
-		blameless(t, a, b)
 	})
 }
 

@@ -2,7 +2,6 @@ package replica_test
 
 import (
 	"bufio"
-	"bytes"
 	"fmt"
 	"sync"
 	"testing"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/keep"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
@@ -205,22 +203,6 @@ func TestOwnershipOutlastsCompactionForALaterManager(t *testing.T) {
 		dan.dismiss(o.bob, nil)
 		dan.hasPending("")
 		o.expect("edit", tryEdit(dan.open("acme/notes")), nil)
-	})
-}
-
-func TestOwnershipWaitsForAKeepersUpgrade(t *testing.T) {
-	inOwningOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
-		keeper := o.keeperFor(nil, replica.KeepOptions{}, o.ann)
-		must.Succeed(t, o.ann.acme().Index().AddKeeper(o.ctx, keeper.address()))
-		keeper.host.RemoveStreamHandler(keep.DelegatedProtocol)
-		settle()
-		o.bob.add("notes")
-		refuses(t, "an old keeper", o.bob.acme().WaitKept(o.ctx), replica.ErrKeeperFailed)
-		keeper.expectKept(2)
-
-		keeper = o.keeperFor(keeper.quit(), replica.KeepOptions{}, o.ann)
-		o.connect(keeper, o.bob)
-		keeper.expectKept(3)
 	})
 }
 

@@ -28,8 +28,7 @@ import (
 //	amendments  a frame for each, and an empty frame
 const Protocol = "/p2pnode/crdt/keeper/1"
 
-// DelegatedProtocol is Protocol for delegated documents. A keeper that cannot read those would only reset the stream, which
-// looks like a passing failure.
+// DelegatedProtocol is Protocol for delegated documents. Both have one handler.
 const DelegatedProtocol = "/p2pnode/crdt/keeper/2"
 
 // Limits.
@@ -74,7 +73,6 @@ const (
 	OwnerQuota               // the owner's quota is full
 	TotalQuota               // the keeper's quota is full
 	Failed                   // the keeper cannot write
-	Outdated                 // it lacks DelegatedProtocol, and so never sends this itself
 )
 
 // Request is a member's first message.

@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// sealedVersion begins a sealed announcement. Builds that know only version 1 ignore it.
+// sealedVersion begins a sealed announcement.
 //
 //	sealed  version 2 (a byte), nonce (12 random bytes), an announcement of version 1 in AES-256-GCM, tag (16)
 //	key     HKDF-SHA256 of the document's ID, without salt; the info is sealLabel and the publisher's peer ID
@@ -34,15 +34,16 @@ func (a *Announcement) Seal(doc commit.ID, from peer.ID) ([]byte, error) {
 	return aead.Seal([]byte{sealedVersion}, nil, a.Append(nil), nil), nil
 }
 
-// Sealed reports whether data claims to be a sealed announcement.
-func Sealed(data []byte) bool { return len(data) > 0 && data[0] == sealedVersion }
-
-// OpenAnnouncement reads an announcement, sealed or not, that the peer from has published. One that
-// was sealed for another document or publisher is ErrMalformed.
+// OpenAnnouncement reads an announcement that the peer from has published. One that was sealed for another document or
+// publisher is ErrMalformed, and one of another version ErrVersion.
 func OpenAnnouncement(data []byte, doc commit.ID, from peer.ID) (Announcement, error) {
-	if !Sealed(data) {
-		return DecodeAnnouncement(data)
+	if len(data) == 0 {
+		return Announcement{}, fmt.Errorf("open announcement: it is empty: %w", ErrMalformed)
 	}
+	if data[0] != sealedVersion {
+		return Announcement{}, fmt.Errorf("open announcement of version %d: %w", data[0], ErrVersion)
+	}
+
 	aead, err := sealer(doc, from)
 	if err != nil {
 		return Announcement{}, fmt.Errorf("open announcement: %w", err)

@@ -24,8 +24,8 @@ func TestSeal(t *testing.T) {
 	if bytes.Contains(data, a.Heads[0].ID[:]) {
 		t.Error("a head is readable")
 	}
-	if _, err := wire.DecodeAnnouncement(data); !errors.Is(err, wire.ErrVersion) {
-		t.Errorf("a reader of version 1 must ignore it, but gets %v", err)
+	if _, err := wire.OpenAnnouncement(a.Append(nil), doc, "ann"); !errors.Is(err, wire.ErrVersion) {
+		t.Errorf("an announcement that is not sealed: %v", err)
 	}
 	if _, err := wire.OpenAnnouncement(data, commit.ID{2}, "ann"); !errors.Is(err, wire.ErrMalformed) {
 		t.Errorf("another document: %v", err)
@@ -48,7 +48,7 @@ func FuzzOpenAnnouncement(f *testing.F) {
 	}
 	f.Add(data)
 	f.Fuzz(func(t *testing.T, in []byte) {
-		if _, err := wire.OpenAnnouncement(in, doc, "bob"); err == nil && wire.Sealed(in) {
+		if _, err := wire.OpenAnnouncement(in, doc, "bob"); err == nil {
 			t.Errorf("%x opens without having been sealed with the key", in)
 		}
 	})

@@ -1,8 +1,6 @@
 // Package wire is the wire format of document sync: gossiped announcements,
 // and requests and answers on streams of Protocol. Private documents use PrivateProtocol instead.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/crdt/replica].
-//
 // An announcement lists its sender's heads and may include commits. Numbers are unsigned
 // varints, minimal except in bundles:
 //
@@ -11,7 +9,7 @@
 //	heads         count, up to HeadsMax; for each: ID (32 bytes), author (32), signature (64)
 //	blocks        count, up to HeadsMax; for each: size, bytes; InlineMax bytes in all
 //
-// Announcements are encrypted (seal.go); older builds publish them in the clear.
+// Announcements travel encrypted (seal.go).
 //
 // A stream carries one request and its answer. The client sends the request and half-closes:
 //
@@ -75,7 +73,7 @@ import (
 // Protocol is that of requests.
 const Protocol = protocol.ID("/p2pnode/crdt/sync/1")
 
-// HelloProtocol is that of Hello requests. A peer that advertises it also reads sealed announcements.
+// HelloProtocol is that of Hello requests.
 const HelloProtocol = protocol.ID("/p2pnode/crdt/hello/1")
 
 // Limits on messages.

@@ -28,6 +28,7 @@ type polluter struct {
 	kind   string
 	topic  string        // for the kinds that are gossiped
 	author commit.Author // under whose name commits are forged
+	doc    commit.ID
 	host   *attacker
 	joined *nodegossip.Topic
 }
@@ -54,7 +55,7 @@ func newPolluter(ctx context.Context, kind string, honest []*sim.Peer) (*pollute
 		}
 		tag := docwire.Topic(doc.ID())
 		p.topic = "crdt/" + hex.EncodeToString(tag[:])
-		p.author = docs.Author()
+		p.doc, p.author = doc.ID(), docs.Author()
 	}
 	return p, nil
 }
@@ -129,7 +130,11 @@ func (p *polluter) send(ctx context.Context, to peer.ID, number uint64) error {
 		return p.joined.Publish(ctx, junk)
 	case garbageCommit:
 		forged := docwire.Announcement{Commits: 2, Heads: []docwire.Head{{ID: commit.ID(append(junk, make([]byte, 12)...)), Author: p.author}}}
-		return p.joined.Publish(ctx, forged.Append(nil))
+		sealed, err := forged.Seal(p.doc, p.host.host.ID())
+		if err != nil {
+			return err
+		}
+		return p.joined.Publish(ctx, sealed)
 	}
 	return fmt.Errorf("send garbage of kind %q: %w", p.kind, errors.ErrUnsupported)
 }

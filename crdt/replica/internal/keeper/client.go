@@ -231,20 +231,20 @@ func (cl *Client) requestConnected(ctx context.Context, d Original, keeper peer.
 	return reply, err
 }
 
-// openStream opens a stream of the protocol that a document needs. A peer that lacks it refuses the document.
+// openStream opens a stream of the protocol that a document needs. A peer that lacks it is no keeper.
 func (cl *Client) openStream(ctx context.Context, d Original, keeper peer.ID) (network.Stream, error) {
 	delegated, err := read(ctx, d, roster.IsDelegated)
 	if err != nil {
 		return nil, err
 	}
-	needed, refusal := protocol.ID(keep.Protocol), keep.NotKeeper
+	needed := protocol.ID(keep.Protocol)
 	if delegated {
-		needed, refusal = keep.DelegatedProtocol, keep.Outdated
+		needed = keep.DelegatedProtocol
 	}
 
 	s, err := cl.o.Host.NewStream(ctx, keeper, needed)
 	if redial.Unsupported(err) {
-		return nil, Refusal(refusal)
+		return nil, Refusal(keep.NotKeeper)
 	}
 	return s, err
 }

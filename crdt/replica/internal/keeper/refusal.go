@@ -30,8 +30,6 @@ func (e Refusal) Error() string {
 	case keep.Dropped:
 		return "the keeper's operator has dropped this document; a manager can add the keeper again, or remove it; " +
 			"if it has expired in a workspace's trash, restore it and sync with a manager"
-	case keep.Outdated:
-		return "the keeper's release cannot read a document that its creator does not own; its operator must upgrade it"
 	case keep.OwnerQuota:
 		return "the keeper's quota for this owner is full; its operator must raise keep_owner_quota or drop a document"
 	case keep.TotalQuota:

@@ -134,7 +134,7 @@ func (s *switchedStream) Reset() error {
 func (sw *Switch) Wrap(h host.Host) host.Host { return switchedHost{h, sw} }
 
 // switchedHost is the host as the replica uses it, so that no protocol can miss the switch. Offline, its handlers stay
-// registered: a peer would take a missing protocol for an older build, or for a node that is no keeper.
+// registered: a peer would take a missing protocol for a refusal, as from a node that is no keeper.
 type switchedHost struct {
 	host.Host
 	sw *Switch

@@ -101,7 +101,7 @@ func (d *Doc) buildAnnouncement(core *crdt.Doc, heads []crdt.Head) wire.Announce
 
 // validate is the topic's validator, which runs before a message is delivered or forwarded. It rejects a message that
 // no honest peer would forward. It ignores one whose author is not known here as a writer, since the grant may be among
-// the missing commits. A valid plain announcement is applied, but not forwarded.
+// the missing commits.
 func (d *Doc) validate(ctx context.Context, m Message) Verdict {
 	if m.From == d.o.Host.ID() {
 		return Accept
@@ -111,10 +111,6 @@ func (d *Doc) validate(ctx context.Context, m Message) Verdict {
 	}
 	verdict := Ignore
 	if err := d.stored.GuardPeer(ctx, m.From, func(ctx context.Context) error { verdict = d.checkAnnouncement(ctx, m); return nil }); err != nil {
-		return Ignore
-	}
-	if verdict == Accept && !wire.Sealed(m.Data) {
-		d.queuePlain(m)
 		return Ignore
 	}
 	return verdict
@@ -225,10 +221,9 @@ func (d *Doc) applyAnnouncement(ctx context.Context, m Message) error {
 	}
 
 	// Ask the forwarding peer first, which is connected, but may not have the commits yet. The publisher has them.
-	forwarded := wire.Sealed(m.Data)
-	d.queuePull(pullTask{from: m.Via, heads: missing, forwarded: forwarded})
+	d.queuePull(pullTask{from: m.Via, heads: missing, forwarded: true})
 	if m.From != m.Via {
-		d.queuePull(pullTask{from: m.From, heads: missing, forwarded: forwarded})
+		d.queuePull(pullTask{from: m.From, heads: missing, forwarded: true})
 	}
 	return nil
 }
@@ -249,14 +244,7 @@ func (d *Doc) applyInline(ctx context.Context, m Message, a wire.Announcement) e
 		heads[i] = crdt.Head{ID: h.ID, Signature: &h.Signature}
 	}
 	// An invalid commit is blamed on the publisher: the forwarding peer could check only its signature.
-	report, err := d.stored.Receive(ctx, m.From, blocks, heads)
-	switch {
-	case len(report.Applied) == 0:
-	case wire.Sealed(m.Data):
-		notify.Send(d.nudges) // legacy peers cannot read the encrypted announcement
-	default:
-		d.AnnounceSoon() // the topic has not forwarded it
-	}
+	_, err = d.stored.Receive(ctx, m.From, blocks, heads)
 	return err
 }
 
@@ -274,10 +262,7 @@ func (d *Doc) Publish(own []block.Block, _ []crdt.Head) {
 }
 
 // AnnounceSoon schedules an announcement of the heads.
-func (d *Doc) AnnounceSoon() {
-	notify.Send(d.news)
-	notify.Send(d.nudges)
-}
+func (d *Doc) AnnounceSoon() { notify.Send(d.news) }
 
 // verifiedMax is how many heads a document remembers as verified.
 const verifiedMax = 4 * wire.HeadsMax

@@ -42,11 +42,10 @@ func (d *Doc) mayNameCommits(ctx context.Context, p peer.ID) bool {
 	return err == nil && member
 }
 
-// Authenticate is mayNameCommits, but it asks the peer for a missing proof, unless that is a legacy peer and cannot
-// answer.
+// Authenticate is mayNameCommits, but it asks the peer for a missing proof.
 func (d *Doc) Authenticate(ctx context.Context, p peer.ID) (bool, error) {
-	if known := d.mayNameCommits(ctx, p); known || d.isLegacy(p) {
-		return known, nil
+	if d.mayNameCommits(ctx, p) {
+		return true, nil
 	}
 	hello := wire.Request{Kind: wire.Hello, Topic: wire.Topic(d.id), Proof: wire.Proof(d.id, d.o.Host.ID(), p)}
 	st, err := d.o.Hello(ctx, p, hello.Append(nil))

@@ -11,7 +11,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
-	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
 const (
@@ -31,7 +30,6 @@ type pullTask struct {
 	heads     []commit.ID // the commits expected from the peer; empty to pull in any case
 	tries     int
 	refusals  int  // how often the peer was busy
-	deferred  bool // the pull has waited once for a legacy peer's proof
 	forwarded bool // the topic has forwarded the announcement, so it needs no repetition
 }
 
@@ -91,12 +89,6 @@ func (d *Doc) runPull(ctx context.Context, c pullTask) {
 		return
 	}
 
-	if !c.deferred && d.awaitsProof(ctx, c.from) {
-		c.deferred = true
-		time.AfterFunc(syncer.AgainDelay, func() { d.queuePull(c) })
-		return
-	}
-
 	applied, err := d.carrier.Pull(ctx, c.from)
 	if station.IsBusy(err) && c.refusals < refusalsMax {
 		pause := retry.Pause(c.refusals)
@@ -109,10 +101,7 @@ func (d *Doc) runPull(ctx context.Context, c pullTask) {
 		d.o.Logger.Info("pull document", "doc", d.id, "peer", c.from, "err", err)
 	}
 
-	// Announce the new commits. If the topic has forwarded their announcement, only legacy peers still need a notice.
-	if applied > 0 && c.forwarded {
-		notify.Send(d.nudges)
-	} else if applied > 0 {
+	if applied > 0 && !c.forwarded {
 		d.AnnounceSoon()
 	}
 

@@ -1,4 +1,4 @@
-// Package topicsync keeps a document of version 1 in sync with its other replicas, through one pubsub topic.
+// Package topicsync keeps a public document in sync with its other replicas, through one pubsub topic.
 //
 // A node announces its new heads on the topic, encrypted under the document's ID and with small commits inline.
 // Members check signatures and roles before they forward an announcement. A node pulls from a peer when an
@@ -10,7 +10,6 @@
 //	announce.go  publishing, validating and applying announcements
 //	pull.go      the queue of pulls, and anti-entropy
 //	proof.go     the proof that a peer knows the document's ID
-//	legacy.go    peers with older builds, which announce in plain text
 //	probe.go     finding dead connections in a small topic
 //
 // Invariant: any commit's ID leads to the document's ID, which grants read access. So commits are named only to peers
@@ -64,15 +63,12 @@ type Doc struct {
 	id       commit.ID
 	stored   *stored.Doc
 	carrier  *carrier.Doc
-	begun    <-chan struct{}
 	gone     <-chan struct{}
 	ticket   *held.Ticket
 	proven   *proven.Set
 	verified verified
 
 	news     chan struct{} // a token when there is something to announce
-	nudges   chan struct{} // the same for legacy peers
-	plain    chan Message  // plain announcements of legacy peers
 	pulls    chan pullTask // the queue of pulls
 	probes   chan struct{} // a token after each announcement
 	arrivals chan peer.ID  // peers that have joined the topic, for probeLoop
@@ -87,10 +83,8 @@ type Doc struct {
 func New(o Options, c *carrier.Doc, ticket *held.Ticket) *Doc {
 	doc := c.Stored()
 	return &Doc{
-		o: o, id: doc.ID(), stored: doc, carrier: c, begun: doc.Begun(), gone: doc.Gone(), proven: c.Proven(), ticket: ticket,
+		o: o, id: doc.ID(), stored: doc, carrier: c, gone: doc.Gone(), proven: c.Proven(), ticket: ticket,
 		news:     make(chan struct{}, 1),
-		nudges:   make(chan struct{}, 1),
-		plain:    make(chan Message, plainMax),
 		pulls:    make(chan pullTask, queuedPullsMax),
 		probes:   make(chan struct{}, 1),
 		arrivals: make(chan peer.ID, syncer.FewMembers),
@@ -127,8 +121,6 @@ func (d *Doc) runOnline(ctx context.Context) {
 	var tasks sync.WaitGroup
 	tasks.Go(func() { d.announceLoop(ctx, topic) })
 	tasks.Go(func() { d.receiveLoop(ctx, topic) })
-	tasks.Go(func() { d.receivePlainLoop(ctx) })
-	tasks.Go(func() { d.nudgeLoop(ctx, topic) })
 	tasks.Go(func() { d.arrivalLoop(ctx, topic) })
 	tasks.Go(func() { d.ticket.Run(ctx) })
 	tasks.Go(func() { d.probeLoop(ctx, topic) })
