@@ -108,12 +108,12 @@ func (x compactable) Loaded() []*compaction.Doc {
 func compactionOf(d *privateDoc) *compaction.Doc { return d.compaction }
 
 // SizeWarning says that a document's content approaches [crdt.BaseSizeMax]. It is "" while there is room.
-type SizeWarning string
+type SizeWarning = compaction.SizeWarning
 
 // The warnings.
 const (
-	NearlyFull SizeWarning = "nearly full" // from 24 MiB
-	Full       SizeWarning = "full"        // from 31 MiB: automatic compaction stops, while edits and sync go on
+	NearlyFull = compaction.NearlyFull // from 24 MiB
+	Full       = compaction.Full       // from 31 MiB: automatic compaction stops, while edits and sync go on
 )
 
 // CompactionStatus says what the compaction of a private document waits for.
@@ -133,7 +133,7 @@ func (d *Doc) CompactionStatus(ctx context.Context) (status CompactionStatus, er
 			return fmt.Errorf("read compaction of %s: %w", d.id, crdt.ErrVersion)
 		}
 		now, err := p.compaction.StatusOf(ctx, s)
-		status = CompactionStatus{Awaited: now.Awaited, Due: now.Due, SizeWarning: SizeWarning(now.SizeWarning)}
+		status = CompactionStatus{Awaited: now.Awaited, Due: now.Due, SizeWarning: now.SizeWarning}
 		return err
 	})
 	return status, err

@@ -22,16 +22,13 @@ import (
 var ErrUnconfirmed = confirm.ErrUnconfirmed
 
 // Unconfirmed says why a document's edits fail with [ErrUnconfirmed]. The zero value means that they do not.
-type Unconfirmed struct {
-	// Restored means that the document stems from a backup, which may lack a removal. A sync with a keeper ends that too, and
-	// so does one with each of the Awaited devices.
-	Restored bool
-	Awaited  []commit.Author
-	// VoidRemovals lists the devices that this one has removed in vain, as when another manager has promoted them at the
-	// same time, and those whose removal by a lost device a recovery has voided. Their removal by a higher role ends that
-	// too, as does [Doc.Reapply] in the second case.
-	VoidRemovals []commit.Author
-}
+//
+//   - Restored means that the document stems from a backup, which may lack a removal. A sync with a keeper ends that too,
+//     and so does one with each of the devices in Awaited.
+//   - VoidRemovals lists the devices that this one has removed in vain, as when another manager has promoted them at the
+//     same time, and those whose removal by a lost device a recovery has voided. Their removal by a higher role ends that
+//     too, as does [Doc.Reapply] in the second case.
+type Unconfirmed = confirm.State
 
 // Unconfirmed returns why the document, or its workspace, needs [Doc.Confirm]. It loads no document but a restored one, so
 // it knows of a void removal only once the document has been read or synced since Open.
@@ -62,7 +59,7 @@ func (d *Doc) onConfirmation(ctx context.Context, action string, f func(*confirm
 	if err != nil {
 		return Unconfirmed{}, fmt.Errorf("%s %s: %w", action, d.id, err)
 	}
-	return Unconfirmed(s), nil
+	return s, nil
 }
 
 // NoteRestored makes all private documents in a store unconfirmed. Call it before [Open] if the store has been put back from

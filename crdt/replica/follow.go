@@ -5,24 +5,16 @@ import (
 	"fmt"
 
 	"github.com/p2pnode/p2pnode/crdt"
-	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 )
 
 // Step is the change from one state of a document to the next. Followers share it, and must not modify it.
-type Step struct {
-	// Version is the new state's: see [crdt.Doc.Version]. Locked counts the commits that it omits for lack of a key.
-	Version []commit.ID
-	Locked  int
-	// Deltas turn the previous state into the new one. If Whole is set, they start from an empty document instead.
-	Deltas []crdt.Delta
-	Whole  bool
-	// Authors have made the step's commits. Local means that they are all this node's, and Origin is the label that
-	// was passed to Transact or Revert.
-	Authors []commit.Author
-	Local   bool
-	Origin  string
-}
+//
+//   - Version is the new state's: see [crdt.Doc.Version]. Locked counts the commits that it omits for lack of a key.
+//   - Deltas turn the previous state into the new one. If Whole is set, they start from an empty document instead.
+//   - Authors have made the step's commits. Local means that they are all this node's, and Origin is the label that
+//     was passed to Transact or Revert.
+type Step = stored.Step
 
 // Follow calls f with every step of the document once it is on disk, and before the edit that made it returns. The
 // first step is whole, and so is one after the document was reloaded. A copy that applies all steps always equals the
@@ -47,7 +39,7 @@ func (d *Doc) FollowPacked(ctx context.Context, f func(Step)) error {
 	if f == nil {
 		return fmt.Errorf("follow %s: the function is nil", d.id)
 	}
-	return d.stored.FollowPacked(ctx, func(s stored.Step) { f(Step(s)) })
+	return d.stored.FollowPacked(ctx, f)
 }
 
 // Flush waits until every edit that reads have shown so far is on disk, and has reached the followers.

@@ -72,20 +72,8 @@ func (x *publicShelf) topicOptions() topicsync.Options {
 	return o
 }
 
-func (x *publicShelf) joinTopic(name string, validate func(context.Context, topicsync.Message) topicsync.Verdict) (topicsync.Topic, error) {
-	t, err := x.replica.o.Topics.Join(name, func(ctx context.Context, m Message) Verdict {
-		return Verdict(validate(ctx, topicsync.Message(m)))
-	})
-	return joinedTopic{t}, err
-}
-
-// joinedTopic adapts a Topic to package topicsync. Message and Verdict are no aliases of that package's types, since
-// the package that declares a released type is part of the API.
-type joinedTopic struct{ Topic }
-
-func (t joinedTopic) Next(ctx context.Context) (topicsync.Message, error) {
-	m, err := t.Topic.Next(ctx)
-	return topicsync.Message(m), err
+func (x *publicShelf) joinTopic(name string, validate func(context.Context, Message) Verdict) (topicsync.Topic, error) {
+	return x.replica.o.Topics.Join(name, validate)
 }
 
 // hello asks a peer for its proof that it knows a document's ID. Any status but OK is a *StatusError.

@@ -33,7 +33,7 @@ func (d *Doc) LateWork(ctx context.Context) ([]LateWork, error) {
 	if w := cmp.Or(d.place.Indexed(), d.place.Workspace()); w != nil {
 		index = w.Index().ID()
 	}
-	return convert(late, func(w crdt.LateWork) LateWork { return LateWork{WorkspaceDoc{d.id, d.Name()}, index, w} }), nil
+	return convert(late, func(w crdt.LateWork) LateWork { return LateWork{WorkspaceDoc{ID: d.id, Name: d.Name()}, index, w} }), nil
 }
 
 // LateWork is [Doc.LateWork] for the index and all documents that are here.
@@ -43,7 +43,7 @@ func (w *Workspace) LateWork(ctx context.Context) (list []LateWork, err error) {
 			return err
 		}
 		inDocs, err := w.inner.LateWork(ctx)
-		list = append(list, convert(inDocs, func(x spaces.LateWork) LateWork { return LateWork{exportEntry(x.Doc), w.index.id, x.LateWork} })...)
+		list = append(list, convert(inDocs, func(x spaces.LateWork) LateWork { return LateWork{x.Doc, w.index.id, x.LateWork} })...)
 		return err
 	})
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 )
@@ -21,21 +22,17 @@ import (
 const intervalDefault = 30 * time.Second
 
 // Verdict is the result of validating a message.
-type Verdict int
+type Verdict = topicsync.Verdict
 
 // The verdicts.
 const (
-	Accept Verdict = iota // forward it
-	Reject                // drop it and penalize the forwarding peer
-	Ignore                // drop it
+	Accept = topicsync.Accept // forward it
+	Reject = topicsync.Reject // drop it and penalize the forwarding peer
+	Ignore = topicsync.Ignore // drop it
 )
 
-// Message is a message received on a topic.
-type Message struct {
-	From peer.ID // the publisher
-	Via  peer.ID // the forwarding peer
-	Data []byte
-}
+// Message is the Data that a topic has received. From is its publisher, and Via the forwarding peer.
+type Message = topicsync.Message
 
 // Broadcaster provides pubsub topics.
 type Broadcaster interface {

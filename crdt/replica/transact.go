@@ -21,10 +21,7 @@ func (d *Doc) Transact(ctx context.Context, origin string, f func(tx *crdt.Tx, p
 	if f == nil {
 		return nil, fmt.Errorf("edit %s: the function is nil", d.id)
 	}
-	edit := func(tx *crdt.Tx, pending []stored.Step) error {
-		return f(tx, convert(pending, func(s stored.Step) Step { return Step(s) }))
-	}
-	return spaces.WhenReleased(ctx, d.place, func() ([]commit.ID, error) { return d.stored.Transact(ctx, origin, edit) })
+	return spaces.WhenReleased(ctx, d.place, func() ([]commit.ID, error) { return d.stored.Transact(ctx, origin, f) })
 }
 
 // Revert undoes chosen commits of this node: see [crdt.Doc.Revert]. Otherwise it is like Transact.

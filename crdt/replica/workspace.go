@@ -59,10 +59,6 @@ func (r *Replica) exportDoc(doc *stored.Doc, err error) (*Doc, error) {
 	return d, cmp.Or(err, gone)
 }
 
-func entryOf(d WorkspaceDoc) spaces.Entry { return spaces.Entry(d) }
-
-func exportEntry(e spaces.Entry) WorkspaceDoc { return WorkspaceDoc(e) }
-
 // CreateWorkspace creates a workspace, which this device owns. The name is local, like a document's, and may be "".
 // Its owners own the documents that members create, as after [Workspace.OwnNewDocs].
 func (r *Replica) CreateWorkspace(ctx context.Context, name string, o PrivateOptions) (*Workspace, error) {
@@ -144,16 +140,12 @@ func (w *Workspace) Index() *Doc {
 	return w.index
 }
 
-// WorkspaceDoc names a document of a workspace.
-type WorkspaceDoc struct {
-	ID   commit.ID
-	Name string // the same for all members; may be ""
-}
+// WorkspaceDoc names a document of a workspace by its ID and its Name, which is the same for all members and may be "".
+type WorkspaceDoc = spaces.WorkspaceDoc
 
 // Docs returns the workspace's documents, sorted by name and ID, without deleted ones. Some may not have arrived yet.
 func (w *Workspace) Docs(ctx context.Context) (list []WorkspaceDoc, err error) {
-	entries, err := w.inner.Docs(ctx)
-	return convert(entries, exportEntry), err
+	return w.inner.Docs(ctx)
 }
 
 // Create adds a document, which all members get. It needs the write role, and no network. The name may be ""; the error
@@ -210,7 +202,7 @@ func (w *Workspace) Watch(ctx context.Context) iter.Seq2[WorkspaceDoc, error] {
 			yield(WorkspaceDoc{}, err)
 			return
 		}
-		w.inner.Watch(ctx)(func(e spaces.Entry, err error) bool { return yield(WorkspaceDoc(e), err) })
+		w.inner.Watch(ctx)(yield)
 	}
 }
 

@@ -53,9 +53,9 @@ func (w *Workspace) Delivery(ctx context.Context) (d Delivery, err error) {
 		docs := w.inner.InUse(ctx, l)
 		if !w.deliversBriefly(ctx, l) {
 			unconfirmed := w.inner.Unconfirmed(ctx, append(slices.Clone(docs), w.inner.Index()))
-			d.Undelivered = convert(w.inner.Entries(l, unconfirmed), exportEntry)
+			d.Undelivered = w.inner.Entries(l, unconfirmed)
 		}
-		d.Unsent = convert(w.inner.Entries(l, w.withUnsent(ctx, docs)), exportEntry)
+		d.Unsent = w.inner.Entries(l, w.withUnsent(ctx, docs))
 
 		if err := w.index.stored.CheckRemoved(); err != nil {
 			return err

@@ -23,7 +23,7 @@ type LeaveOptions struct {
 type UnsentError struct{ Docs []WorkspaceDoc }
 
 func (e *UnsentError) Error() string {
-	return "no other device is known to have an attachment, or edits in the trash, of " + spaces.NamesOf(convert(e.Docs, entryOf))
+	return "no other device is known to have an attachment, or edits in the trash, of " + spaces.NamesOf(e.Docs)
 }
 
 // Left is the outcome of [Workspace.Leave].
@@ -60,7 +60,7 @@ func (w *Workspace) Leave(ctx context.Context, o LeaveOptions) (left Left, err e
 
 		docs := slices.Concat(w.inner.InUse(ctx, l), w.inner.InTrash(ctx, l))
 		owned, err := spaces.OwnedBy(ctx, docs, w.inner.Team().RequestOf(me).Leaving)
-		left.Owned = convert(w.inner.Entries(l, owned), exportEntry)
+		left.Owned = w.inner.Entries(l, owned)
 		return err
 	})
 	if err != nil {
@@ -80,7 +80,7 @@ func (w *Workspace) handIn(ctx context.Context, l *workspace.Listing, o LeaveOpt
 	undelivered := w.offerBriefly(ctx, l, trash)
 	docs := slices.DeleteFunc(slices.Concat(w.inner.InUse(ctx, l), trash), func(d *spaces.Doc) bool { return slices.Contains(undelivered, d) })
 	if unsent := slices.Concat(undelivered, w.withUnsent(ctx, docs)); len(unsent) > 0 && !o.Force {
-		return &UnsentError{convert(w.inner.Entries(l, unsent), exportEntry)}
+		return &UnsentError{w.inner.Entries(l, unsent)}
 	}
 
 	if w.inner.Team().Role(w.index.replica.author) < commit.Write {

@@ -49,7 +49,7 @@ func (w *Workspace) Ownership(ctx context.Context) (o Ownership, err error) {
 		if err != nil {
 			return err
 		}
-		o = Ownership{team.Delegates(), convert(w.inner.Entries(l, owned), exportEntry)}
+		o = Ownership{team.Delegates(), w.inner.Entries(l, owned)}
 		return ctx.Err()
 	})
 	return o, err

@@ -16,28 +16,25 @@ import (
 )
 
 // Need is what a document lacks to have the members of its workspace.
-type Need string
+type Need = workspace.Need
 
 // The needs.
 const (
-	NeedFetch   Need = "fetch"                     // the document is not on this device in full, or is damaged
-	NeedIndex        = Need(workspace.NeedIndex)   // this device lacks a change of members that the document has
-	NeedManager      = Need(workspace.NeedManager) // a manager must amend it
-	NeedOwner        = Need(workspace.NeedOwner)   // the same for an owner
-	NeedKey          = Need(workspace.NeedKey)     // a removed or demoted member owns it: see SettleOptions.Key
-	NeedCopy    Need = "copy"                      // its entry is void, and this device may not list it: fork it, and forget it
+	NeedFetch   = workspace.NeedFetch   // the document is not on this device in full, or is damaged
+	NeedIndex   = workspace.NeedIndex   // this device lacks a change of members that the document has
+	NeedManager = workspace.NeedManager // a manager must amend it
+	NeedOwner   = workspace.NeedOwner   // the same for an owner
+	NeedKey     = workspace.NeedKey     // a removed or demoted member owns it: see SettleOptions.Key
+	NeedCopy    = workspace.NeedCopy    // its entry is void, and this device may not list it: fork it, and forget it
 )
 
-// PendingDoc is a document whose members may differ from those of its workspace.
-type PendingDoc struct {
-	WorkspaceDoc
-	Need Need
-}
+// PendingDoc is a document whose members may differ from those of its workspace. It embeds a [WorkspaceDoc], and has a [Need].
+type PendingDoc = spaces.PendingDoc
 
 // Pending returns the documents that a change of members has not reached on this device, sorted. A removal is complete
 // when there are none. A document that an absent member has created may add to them later.
 func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) {
-	return exportPending(w.inner.Pending(ctx))
+	return w.inner.Pending(ctx)
 }
 
 // VoidRemovals returns the members that this device has removed or demoted in vain, as when another manager has promoted
@@ -61,7 +58,7 @@ type SettleOptions struct {
 //
 // It waits for the members as [Doc.Remove] does, and adds [NeedFetch] for a document whose version has not arrived.
 func (w *Workspace) Settle(ctx context.Context, o SettleOptions) ([]PendingDoc, error) {
-	return exportPending(w.inner.Settle(ctx, spaces.SettleOptions{Key: signerOf(o.Key), Force: o.Force}))
+	return w.inner.Settle(ctx, spaces.SettleOptions{Key: signerOf(o.Key), Force: o.Force})
 }
 
 // WorkspaceRemoveOptions are the terms of [Workspace.Remove].
@@ -85,7 +82,7 @@ func (w *Workspace) Remove(ctx context.Context, who commit.Author, o WorkspaceRe
 
 // removeIf is Remove with a condition, which it checks after the wait for the member's work. Nil is none.
 func (w *Workspace) removeIf(ctx context.Context, who commit.Author, o WorkspaceRemoveOptions, check func() error) (removal Removal, _ []PendingDoc, err error) {
-	var uncut []spaces.Entry
+	var uncut []spaces.WorkspaceDoc
 	err = w.inner.Call(ctx, "remove a member from", func(ctx context.Context, _ *workspace.Listing) (err error) {
 		key := signerOf(o.Key)
 		if err := w.inner.CheckKey(key); err != nil {
@@ -117,7 +114,7 @@ func (w *Workspace) removeIf(ctx context.Context, who commit.Author, o Workspace
 	if err != nil {
 		return removal, nil, err
 	}
-	pending, err := exportPending(w.inner.PendingWith(ctx, uncut, spaces.NeedKey))
+	pending, err := w.inner.PendingWith(ctx, uncut, NeedKey)
 	return removal, pending, err
 }
 
@@ -154,8 +151,4 @@ func (w *Workspace) removeFromIndex(ctx context.Context, x departure.Plan, key e
 		return removalOf(e), nil
 	}
 	return w.index.remove(ctx, x.Who, RemoveOptions{Device: x.OneDevice, Cut: x.Cut})
-}
-
-func exportPending(list []spaces.PendingDoc, err error) ([]PendingDoc, error) {
-	return convert(list, func(d spaces.PendingDoc) PendingDoc { return PendingDoc{WorkspaceDoc(d.Entry), Need(d.Need)} }), err
 }

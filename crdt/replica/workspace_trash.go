@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
@@ -20,28 +19,23 @@ func (w *Workspace) Delete(ctx context.Context, nameOrID string) error {
 	return w.inner.Delete(ctx, nameOrID)
 }
 
-// DeletedDoc is a document in the trash.
-type DeletedDoc struct {
-	WorkspaceDoc
-	// Left is how long it has yet to stay on this device. At 0 it goes after the next sync of the list.
-	Left time.Duration
-	// Spared means that it is purged or expired, and stays on this device for edits that its deleter lacked. It opens by
-	// its ID. Copy it, or restore an expired one; [Workspace.Purge] discards it.
-	Spared bool
-}
+// DeletedDoc is a [WorkspaceDoc] in the trash, which it embeds.
+//
+//   - Left is how long it has yet to stay on this device. At 0 it goes after the next sync of the list.
+//   - Spared means that it is purged or expired, and stays on this device for edits that its deleter lacked. It opens by
+//     its ID. Copy it, or restore an expired one; [Workspace.Purge] discards it.
+type DeletedDoc = spaces.DeletedDoc
 
 // Trash returns the deleted documents that this device can restore, and the spared ones, sorted by name and ID.
 func (w *Workspace) Trash(ctx context.Context) ([]DeletedDoc, error) {
-	list, err := w.inner.Trash(ctx)
-	return convert(list, func(d spaces.Deleted) DeletedDoc { return DeletedDoc{exportEntry(d.Entry), d.Left, d.Spared} }), err
+	return w.inner.Trash(ctx)
 }
 
 // Restore brings a document back from the trash for all members, and first fetches it if need be. It needs the write role.
 // The error is [ErrUnknown] if the trash has no such document. It is [ErrName] if several there have that name, or if a
 // document in use has taken it; [Workspace.Rename] takes the ID of either.
 func (w *Workspace) Restore(ctx context.Context, nameOrID string) (WorkspaceDoc, error) {
-	restored, err := w.inner.Restore(ctx, nameOrID)
-	return exportEntry(restored), err
+	return w.inner.Restore(ctx, nameOrID)
 }
 
 // Purge destroys documents in the trash now, and on each member's and keeper's device as soon as that hears of it. No

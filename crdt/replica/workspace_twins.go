@@ -7,16 +7,13 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 )
 
-// Twin is a document that has the name of another, or has changed since it was merged into that.
-type Twin struct {
-	ID   commit.ID
-	Page WorkspaceDoc // the one that the name opens
-}
+// Twin is a document that has the name of another, or has changed since it was merged into that. It has an ID, and its
+// Page is the [WorkspaceDoc] that the name opens.
+type Twin = spaces.Twin
 
 // Twins returns the documents that await [Workspace.Merge], sorted by their pages. It reads every merged twin and its page.
 func (w *Workspace) Twins(ctx context.Context) ([]Twin, error) {
-	list, err := w.inner.Twins(ctx)
-	return convert(list, func(t spaces.Twin) Twin { return Twin{t.ID, exportEntry(t.Page)} }), err
+	return w.inner.Twins(ctx)
 }
 
 // MergedTwins returns, for each page that has any, the twins that were merged into it. A link to one stands for the page.
@@ -25,11 +22,8 @@ func (w *Workspace) MergedTwins(ctx context.Context) (map[commit.ID][]commit.ID,
 }
 
 // Conflict is a value that both a page and its twin have changed. The page has kept its own register, or has both versions
-// of a text or list.
-type Conflict struct {
-	Twin commit.ID
-	Path []string // as for Doc.Get
-}
+// of a text or list. Twin is the ID of the twin, and Path is as for [Doc.Get].
+type Conflict = spaces.Conflict
 
 // Merged is the outcome of [Workspace.Merge].
 type Merged struct {
@@ -43,5 +37,5 @@ type Merged struct {
 // It needs the write role unless nothing is due, and no network if the documents are here. After an error, repeat it.
 func (w *Workspace) Merge(ctx context.Context, nameOrID string) (Merged, error) {
 	page, conflicts, err := w.inner.Merge(ctx, nameOrID)
-	return Merged{exportEntry(page), convert(conflicts, func(c spaces.Conflict) Conflict { return Conflict(c) })}, err
+	return Merged{page, conflicts}, err
 }

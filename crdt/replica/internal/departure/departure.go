@@ -122,12 +122,12 @@ func fetchRoots(ctx context.Context, c *spaces.CatchUp, roots []*spaces.Doc) err
 
 // fetchDocs fetches the documents of a root, if that is an index, and logs the versions that have not arrived.
 func (p *Preparer) fetchDocs(ctx context.Context, c *spaces.CatchUp, root *spaces.Doc) (err error) {
-	var missed []spaces.Entry
+	var missed []spaces.WorkspaceDoc
 	if w := root.Indexed(); w != nil {
 		missed, err = c.FetchDocs(ctx, w)
 	}
 	if c.Lacks(root.ID()) {
-		missed = append(missed, spaces.Entry{ID: root.ID()})
+		missed = append(missed, spaces.WorkspaceDoc{ID: root.ID()})
 	}
 	for _, d := range missed {
 		p.Set.Log.Warn("a removal or demotion goes on without the version of a reader, a keeper or the member", "doc", d.ID)

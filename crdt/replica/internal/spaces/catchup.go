@@ -113,7 +113,7 @@ func (c *CatchUp) addMembers(ctx context.Context, root *Doc) (added []catchup.Me
 }
 
 // FetchDocs fetches the documents of a workspace after its index, and returns those that have not arrived.
-func (c *CatchUp) FetchDocs(ctx context.Context, w *Workspace) (unfetched []Entry, _ error) {
+func (c *CatchUp) FetchDocs(ctx context.Context, w *Workspace) (unfetched []WorkspaceDoc, _ error) {
 	l, err := w.listing(ctx)
 	if err != nil {
 		return nil, err

@@ -68,7 +68,7 @@ func (w *Workspace) hasVoidEdit(ctx context.Context, d *Doc) bool {
 }
 
 // Entries names documents, sorted. The index has its local name.
-func (w *Workspace) Entries(l *workspace.Listing, docs []*Doc) (list []Entry) {
+func (w *Workspace) Entries(l *workspace.Listing, docs []*Doc) (list []WorkspaceDoc) {
 	for _, d := range docs {
 		entry := entryOf(l, d.id)
 		if d == w.index {
@@ -76,6 +76,6 @@ func (w *Workspace) Entries(l *workspace.Listing, docs []*Doc) (list []Entry) {
 		}
 		list = append(list, entry)
 	}
-	slices.SortFunc(list, Entry.Compare)
+	slices.SortFunc(list, WorkspaceDoc.Compare)
 	return list
 }

@@ -20,7 +20,7 @@ import (
 
 // LateWork is the late work of one device in a document of a workspace.
 type LateWork struct {
-	Doc Entry
+	Doc WorkspaceDoc
 	crdt.LateWork
 }
 
@@ -131,7 +131,7 @@ func devicesOf(index *crdt.Doc, who commit.Author, oneDevice bool) (devices []co
 
 // CutAll carries the cut of a removal into the documents that are here, once they have that removal. It returns those in
 // which this device does not outrank the member. The recovery key may be nil.
-func (w *Workspace) CutAll(ctx context.Context, cut Cut, who commit.Author, oneDevice bool, key ed25519.PrivateKey) (uncut []Entry, _ error) {
+func (w *Workspace) CutAll(ctx context.Context, cut Cut, who commit.Author, oneDevice bool, key ed25519.PrivateKey) (uncut []WorkspaceDoc, _ error) {
 	l, err := w.listing(ctx)
 	if err != nil {
 		return nil, err

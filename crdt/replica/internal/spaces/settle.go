@@ -22,25 +22,11 @@ import (
 // TendsMax is how many documents are amended at once, so that their writes share the disk's syncs.
 const TendsMax = 16
 
-// Need is what a document lacks to have the members of its workspace.
-// replica.Need documents it.
-type Need string
-
-// The needs.
-const (
-	NeedFetch   Need = "fetch"                     // the document is not on this device, or is damaged
-	NeedIndex        = Need(workspace.NeedIndex)   // this device lacks a change of members that the document has
-	NeedManager      = Need(workspace.NeedManager) // a manager must amend it
-	NeedOwner        = Need(workspace.NeedOwner)   // the same for an owner
-	NeedKey          = Need(workspace.NeedKey)     // a removed or demoted member owns it: see SettleOptions.Key
-	NeedCopy    Need = "copy"                      // its entry is void, and this device may not list it: fork it, and forget it
-)
-
 // PendingDoc is a document whose members may differ from those of its workspace.
 // replica.PendingDoc documents it.
 type PendingDoc struct {
-	Entry
-	Need Need
+	WorkspaceDoc
+	Need workspace.Need
 }
 
 // Pending returns the documents that a change of members has not reached on this device, sorted.
@@ -54,12 +40,12 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 			}
 			need, _, err := w.inspect(ctx, d, w.actor())
 			if err != nil || d.IsArriving() {
-				need = NeedFetch
+				need = workspace.NeedFetch
 			}
 			if isReader && !l.Has(d.id) && w.isStranded(ctx, d, need) {
-				need = NeedCopy
+				need = workspace.NeedCopy
 			}
-			if need == NeedFetch && !w.isInUse(l, d.id) { // the others may have dropped it
+			if need == workspace.NeedFetch && !w.isInUse(l, d.id) { // the others may have dropped it
 				continue
 			}
 			if need != "" {
@@ -68,7 +54,7 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 		}
 		for _, id := range l.IDs() {
 			if w.space.doc(id) == nil && w.isInUse(l, id) {
-				list = append(list, PendingDoc{entryOf(l, id), NeedFetch})
+				list = append(list, PendingDoc{entryOf(l, id), workspace.NeedFetch})
 			}
 		}
 		return cmp.Or(ctx.Err(), w.index.stored.CheckRemoved())
@@ -76,15 +62,15 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(list, func(a, b PendingDoc) int { return a.Compare(b.Entry) })
+	slices.SortStableFunc(list, func(a, b PendingDoc) int { return a.Compare(b.WorkspaceDoc) })
 	return slices.Compact(list), nil
 }
 
 // isStranded reports whether an unlisted document on a reader's device waits for a role that will never hear of it.
 // A creator who may still write would list it.
-func (w *Workspace) isStranded(ctx context.Context, d *Doc, need Need) bool {
-	if need != NeedManager && need != NeedOwner {
-		return need == NeedKey
+func (w *Workspace) isStranded(ctx context.Context, d *Doc, need workspace.Need) bool {
+	if need != workspace.NeedManager && need != workspace.NeedOwner {
+		return need == workspace.NeedKey
 	}
 	creatorOf := func(s *stored.State) commit.Author { return roster.Authority(s.Core).Entry(0).Author }
 	creator, err := stored.Query(ctx, d.stored, creatorOf) // after an error the document keeps its need
@@ -119,10 +105,10 @@ func (w *Workspace) Settle(ctx context.Context, o SettleOptions) ([]PendingDoc, 
 	if err != nil {
 		return nil, err
 	}
-	return w.PendingWith(ctx, unfetched, NeedFetch)
+	return w.PendingWith(ctx, unfetched, workspace.NeedFetch)
 }
 
-func (w *Workspace) settle(ctx context.Context, o SettleOptions, how Depth) (unfetched []Entry, err error) {
+func (w *Workspace) settle(ctx context.Context, o SettleOptions, how Depth) (unfetched []WorkspaceDoc, err error) {
 	err = w.Call(ctx, "settle", func(ctx context.Context, _ *workspace.Listing) (err error) {
 		if err := w.CheckKey(o.Key); err != nil {
 			return err
@@ -137,7 +123,7 @@ func (w *Workspace) settle(ctx context.Context, o SettleOptions, how Depth) (unf
 			return err
 		}
 		if c.Lacks(w.index.id) {
-			unfetched = append(unfetched, Entry{w.index.id, w.index.stored.Name()})
+			unfetched = append(unfetched, WorkspaceDoc{w.index.id, w.index.stored.Name()})
 		}
 		if o.Force {
 			if err := w.ForEach(ctx, func(d *Doc) error { return d.SetArrived(ctx) }); err != nil {
@@ -150,7 +136,7 @@ func (w *Workspace) settle(ctx context.Context, o SettleOptions, how Depth) (unf
 }
 
 // PendingWith returns Pending with further documents that have one need.
-func (w *Workspace) PendingWith(ctx context.Context, docs []Entry, need Need) ([]PendingDoc, error) {
+func (w *Workspace) PendingWith(ctx context.Context, docs []WorkspaceDoc, need workspace.Need) ([]PendingDoc, error) {
 	list, err := w.Pending(ctx)
 	if err != nil {
 		return nil, err
@@ -160,7 +146,7 @@ func (w *Workspace) PendingWith(ctx context.Context, docs []Entry, need Need) ([
 			list = append(list, more)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b PendingDoc) int { return a.Compare(b.Entry) })
+	slices.SortStableFunc(list, func(a, b PendingDoc) int { return a.Compare(b.WorkspaceDoc) })
 	return list, nil
 }
 
@@ -192,7 +178,7 @@ func (w *Workspace) actor() workspace.Actor {
 }
 
 // inspect returns what a document needs, and whether the actor has an amendment for it. It loads no settled document.
-func (w *Workspace) inspect(ctx context.Context, d *Doc, by workspace.Actor) (need Need, amends bool, err error) {
+func (w *Workspace) inspect(ctx context.Context, d *Doc, by workspace.Actor) (need workspace.Need, amends bool, err error) {
 	if d.settled.Load() == w.Team() {
 		return "", false, nil
 	}
@@ -204,7 +190,7 @@ func (w *Workspace) inspect(ctx context.Context, d *Doc, by workspace.Actor) (ne
 	err = turn.Use(ctx, func(s *stored.State) error {
 		team := w.Team()
 		review := reviewBy(s, team)
-		need = Need(review.Need())
+		need = review.Need()
 		_, amends = review.Next(s.Core, by)
 		if need == "" && !amends {
 			d.settled.Store(team)

@@ -111,16 +111,16 @@ func (w *Workspace) resolveInTrash(ctx context.Context, l *workspace.Listing, na
 	return commit.ID{}, fmt.Errorf("%d documents in the trash have that name; give the ID of one: %w", len(ids), store.ErrName)
 }
 
-// Deleted is a document in the trash.
+// DeletedDoc is a document in the trash.
 // replica.DeletedDoc documents it.
-type Deleted struct {
-	Entry
+type DeletedDoc struct {
+	WorkspaceDoc
 	Left   time.Duration
 	Spared bool
 }
 
 // Trash returns the documents in this device's trash, sorted by name and ID.
-func (w *Workspace) Trash(ctx context.Context) (list []Deleted, err error) {
+func (w *Workspace) Trash(ctx context.Context) (list []DeletedDoc, err error) {
 	err = w.Call(ctx, "list the trash of", func(ctx context.Context, l *workspace.Listing) error {
 		deletions := l.Deletions()
 		for id, fate := range w.Team().Fates() {
@@ -134,21 +134,21 @@ func (w *Workspace) Trash(ctx context.Context) (list []Deleted, err error) {
 				continue
 			}
 			if w.isGone(ctx, l, id) {
-				list = append(list, Deleted{Entry: entryOf(l, id), Spared: true})
+				list = append(list, DeletedDoc{WorkspaceDoc: entryOf(l, id), Spared: true})
 				continue
 			}
 			left, err := w.timeLeft(ctx, id, deletion)
 			if err != nil {
 				return err
 			}
-			list = append(list, Deleted{Entry: entryOf(l, id), Left: left})
+			list = append(list, DeletedDoc{WorkspaceDoc: entryOf(l, id), Left: left})
 		}
 		return ctx.Err()
 	})
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(list, func(a, b Deleted) int { return a.Compare(b.Entry) })
+	slices.SortFunc(list, func(a, b DeletedDoc) int { return a.Compare(b.WorkspaceDoc) })
 	return list, nil
 }
 
@@ -183,7 +183,7 @@ func (w *Workspace) enterDeletion(ctx context.Context, l *workspace.Listing, nam
 }
 
 // Restore takes a document, given by its name or ID, out of the trash of all members.
-func (w *Workspace) Restore(ctx context.Context, nameOrID string) (restored Entry, err error) {
+func (w *Workspace) Restore(ctx context.Context, nameOrID string) (restored WorkspaceDoc, err error) {
 	err = w.Call(ctx, fmt.Sprintf("restore %q in", nameOrID), func(ctx context.Context, l *workspace.Listing) error {
 		id, err := w.resolveInTrash(ctx, l, nameOrID)
 		if err != nil {
@@ -198,7 +198,7 @@ func (w *Workspace) Restore(ctx context.Context, nameOrID string) (restored Entr
 		return w.changeList(ctx, func(l *workspace.Listing) error { return w.removeDeletion(ctx, l, id) })
 	})
 	if err != nil {
-		return Entry{}, err
+		return WorkspaceDoc{}, err
 	}
 	return restored, nil
 }

@@ -66,7 +66,7 @@ func (w *Workspace) family(l *workspace.Listing, id commit.ID) (page commit.ID, 
 // replica.Twin documents it.
 type Twin struct {
 	ID   commit.ID
-	Page Entry
+	Page WorkspaceDoc
 }
 
 // Twins returns the documents that await a merge, in the order of their pages.
@@ -115,7 +115,7 @@ type Conflict struct {
 }
 
 // Merge merges all twins of a document, given by its name or ID, and returns their page.
-func (w *Workspace) Merge(ctx context.Context, nameOrID string) (page Entry, conflicts []Conflict, err error) {
+func (w *Workspace) Merge(ctx context.Context, nameOrID string) (page WorkspaceDoc, conflicts []Conflict, err error) {
 	err = w.Call(ctx, fmt.Sprintf("merge %q in", nameOrID), func(ctx context.Context, l *workspace.Listing) error {
 		id, err := w.resolve(l, nameOrID)
 		if err != nil { // as in Open

@@ -63,28 +63,28 @@ func listingOf(s *stored.State) *workspace.Listing {
 	return inSpace(s).listing
 }
 
-// Entry names a document of a workspace.
+// WorkspaceDoc names a document of a workspace.
 // replica.WorkspaceDoc documents it.
-type Entry struct {
+type WorkspaceDoc struct {
 	ID   commit.ID
 	Name string // the same for all members; may be ""
 }
 
 // entryOf drops a name that Create would refuse, since any writer can enter one.
-func entryOf(l *workspace.Listing, id commit.ID) Entry {
+func entryOf(l *workspace.Listing, id commit.ID) WorkspaceDoc {
 	if name := l.Name(id); stored.CheckName(name) == nil {
-		return Entry{id, name}
+		return WorkspaceDoc{id, name}
 	}
-	return Entry{ID: id}
+	return WorkspaceDoc{ID: id}
 }
 
 // Compare orders entries by name and ID.
-func (a Entry) Compare(b Entry) int {
+func (a WorkspaceDoc) Compare(b WorkspaceDoc) int {
 	return cmp.Or(cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID))
 }
 
 // Docs returns the workspace's documents, sorted by name and ID.
-func (w *Workspace) Docs(ctx context.Context) (list []Entry, err error) {
+func (w *Workspace) Docs(ctx context.Context) (list []WorkspaceDoc, err error) {
 	err = w.Call(ctx, "list", func(_ context.Context, l *workspace.Listing) error {
 		for _, id := range l.IDs() {
 			if w.isShown(l, id) {
@@ -93,7 +93,7 @@ func (w *Workspace) Docs(ctx context.Context) (list []Entry, err error) {
 		}
 		return nil
 	})
-	slices.SortFunc(list, Entry.Compare)
+	slices.SortFunc(list, WorkspaceDoc.Compare)
 	return list, err
 }
 
@@ -268,8 +268,8 @@ func (w *Workspace) Unlist(ctx context.Context, nameOrID string) error {
 }
 
 // Watch yields each document that arrives or whose content changes, until ctx ends.
-func (w *Workspace) Watch(ctx context.Context) iter.Seq2[Entry, error] {
-	return func(yield func(Entry, error) bool) {
+func (w *Workspace) Watch(ctx context.Context) iter.Seq2[WorkspaceDoc, error] {
+	return func(yield func(WorkspaceDoc, error) bool) {
 		wake := w.space.subscribe(w.index.id)
 		defer w.space.unsubscribe(wake)
 		for {
@@ -279,7 +279,7 @@ func (w *Workspace) Watch(ctx context.Context) iter.Seq2[Entry, error] {
 				return
 			}
 			if err != nil {
-				yield(Entry{}, fmt.Errorf("watch workspace %s: %w", w.index.id, err))
+				yield(WorkspaceDoc{}, fmt.Errorf("watch workspace %s: %w", w.index.id, err))
 				return
 			}
 			for _, id := range changed {
@@ -390,7 +390,7 @@ func (w *Workspace) ResolveHere(ctx context.Context, nameOrID string) (commit.ID
 }
 
 // NamesOf lists documents for a message.
-func NamesOf(docs []Entry) string {
+func NamesOf(docs []WorkspaceDoc) string {
 	var names []string
 	for _, d := range docs {
 		names = append(names, cmp.Or(d.Name, d.ID.String()))
@@ -411,7 +411,7 @@ func (w *Workspace) ForEach(ctx context.Context, f func(*Doc) error) error {
 // ForSome calls f for some documents, several at once. The error names those for which it has failed.
 func ForSome(ctx context.Context, l *workspace.Listing, docs []*Doc, f func(*Doc) error) error {
 	var mu sync.Mutex
-	var failed []Entry
+	var failed []WorkspaceDoc
 	err := Each(ctx, docs, FetchesMax, func(d *Doc) error {
 		err := f(d)
 		if err != nil {
@@ -424,6 +424,6 @@ func ForSome(ctx context.Context, l *workspace.Listing, docs []*Doc, f func(*Doc
 	if len(failed) == 0 {
 		return err
 	}
-	slices.SortFunc(failed, Entry.Compare)
+	slices.SortFunc(failed, WorkspaceDoc.Compare)
 	return fmt.Errorf("%s: %w", NamesOf(failed), err)
 }

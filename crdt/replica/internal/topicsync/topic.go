@@ -10,7 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 )
 
-// Verdict is the result of validating a message. It has the values of replica.Verdict.
+// Verdict is the result of validating a message.
 type Verdict int
 
 // The verdicts.

@@ -24,6 +24,10 @@ const (
 	NeedKey     Need = "recovery-key"
 	NeedOwner   Need = "owner"
 	NeedManager Need = "manager"
+
+	// A Review finds neither of these, since they concern the document's place on the device.
+	NeedFetch Need = "fetch"
+	NeedCopy  Need = "copy"
 )
 
 // Review is the comparison of a document with a team. It is valid until either gets another amendment.
