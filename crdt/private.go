@@ -28,8 +28,7 @@ type PrivateGenesis struct {
 	Members  []commit.Grant // besides these two
 	// Label, unless it is zero, takes the place of the first bytes of the commit's random salt. It is not encrypted.
 	Label [LabelSize]byte
-	// Role is the creator's; zero is Owner. With Write or Manage, Members must name an owner, and release 0.5.0 cannot
-	// read the document.
+	// Role is the creator's; zero is Owner. With Write or Manage, Members must name an owner.
 	Role commit.Role
 }
 

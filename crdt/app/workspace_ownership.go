@@ -5,8 +5,7 @@ import "context"
 // OwnNewDocs makes the workspace's owners own the documents that members create once they have heard of this call. Removing
 // their creators then needs no recovery key. Only a workspace from release 0.6 or earlier needs the call.
 //
-// It needs the role Owner, and cannot be undone. Members and keepers of release 0.5.0 get no such document until they are
-// upgraded.
+// It needs the role Owner, and cannot be undone.
 func (w *Workspace) OwnNewDocs(ctx context.Context) error { return w.space.OwnNewDocs(ctx) }
 
 // Ownership says who owns the documents of a workspace.

@@ -14,8 +14,7 @@ import (
 // OwnNewDocs makes the workspace's owners own the documents that members create once they have heard of this call. Removing
 // their creators then needs no recovery key. Only a workspace from release 0.6 or earlier needs the call.
 //
-// It cannot be undone, and members and keepers of release 0.5.0 get no such document until they are upgraded. The error is
-// [crdt.ErrRole] unless this device is an owner.
+// It cannot be undone. The error is [crdt.ErrRole] unless this device is an owner.
 func (w *Workspace) OwnNewDocs(ctx context.Context) error {
 	return w.inner.Call(ctx, "own the new documents of", func(ctx context.Context, _ *workspace.Listing) error {
 		_, err := membership.Change(ctx, &w.index.stored, func(m *membership.Amending) error {

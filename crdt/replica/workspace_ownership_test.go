@@ -206,21 +206,6 @@ func TestOwnershipOutlastsCompactionForALaterManager(t *testing.T) {
 	})
 }
 
-// Release 0.5.0 would penalise the sender of a delegated first commit, and stops at the mark.
-func TestOwnershipMarksOnlyDelegatedBundles(t *testing.T) {
-	inOwningOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {
-		for creator, want := range map[*person]bool{o.ann: false, o.bob: true} {
-			d := creator.add("")
-			proof := wire.Proof(d.ID(), o.cem.host.ID(), creator.host.ID())
-			pull := wire.Request{Kind: wire.Pull, Topic: wire.Topic(d.ID()), Proof: proof, Have: must.Get(d.Heads(o.ctx))}
-			answer := o.rawAnswer(o.cem.host, creator, pull.AppendPrivate(nil)) // too short to be compressed
-			if marked := bytes.HasSuffix(answer, []byte{3, 0}); marked != want {
-				t.Errorf("the answer is %x, want the mark: %t", answer, want)
-			}
-		}
-	})
-}
-
 // News has no such mark.
 func TestOwnershipSendsNoFirstCommitAsNews(t *testing.T) {
 	inOwningOffice(t, commit.Write, commit.Read, func(t *testing.T, o *office) {

@@ -40,12 +40,8 @@ func NewBundleWriter(w io.Writer) *BundleWriter {
 	return &BundleWriter{z: compressor{w: w}}
 }
 
-// delegatedMark is the first byte in the bundle of a delegated document.
+// delegatedMark is how release 0.6.0 begins the bundle of a delegated document. It is skipped.
 const delegatedMark = 3
-
-// MarkDelegated begins the bundle of a document whose first commit is [commit.Envelope.Delegated]. Release 0.5.0 stops at
-// the mark with ErrVersion, whereas it would penalise the sender for the commit.
-func (w *BundleWriter) MarkDelegated() error { return w.write([]byte{delegatedMark}) }
 
 // extendedMark precedes a section that has an extended commit.
 const extendedMark = 4

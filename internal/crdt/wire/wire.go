@@ -36,7 +36,7 @@
 // A bundle is one zstd frame:
 //
 //	bundle   an optional mark, an optional base, sections, then 0 (a byte)
-//	mark     3 (a byte): the document is delegated
+//	mark     3 (a byte), which readers skip
 //	base     2 (a byte), size, up to BaseSizeMax, and bytes: see crdt.Base
 //	section  1 (a byte), heads, blocks
 //	heads    count, up to SectionHeadsMax; for each: ID (32), signature (64)

@@ -20,6 +20,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/crdt/reconcile"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
@@ -272,16 +273,8 @@ func readBundle(r io.Reader) (list []wire.Section, err error) {
 
 // marked returns a bundle with so many marks of a delegated document, and a base.
 func marked(t testing.TB, marks int) []byte {
-	var buf bytes.Buffer
-	w := wire.NewBundleWriter(&buf)
-	var err error
-	for range marks {
-		err = errors.Join(err, w.MarkDelegated())
-	}
-	if err := errors.Join(err, w.Base(*based(t)[0].Base), w.Close()); err != nil {
-		t.Fatal(err)
-	}
-	return buf.Bytes()
+	plain := must.Get(must.Get(zstd.NewReader(nil)).DecodeAll(bundle(t, based(t)[:1]), nil))
+	return must.Get(zstd.NewWriter(nil)).EncodeAll(append(bytes.Repeat([]byte{3}, marks), plain...), nil)
 }
 
 func TestBundleTakesOneMark(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/packer"
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
@@ -23,7 +22,6 @@ type pullPlan struct {
 	missing   []commit.ID // the commits that the peer lacks
 	peerAhead bool        // the peer has named unknown commits
 	base      *crdt.Base  // to send first, or nil
-	delegated bool        // the bundle needs that mark
 }
 
 // plan chooses the commits to send to a peer that has named these landmarks.
@@ -31,7 +29,6 @@ func (d *Doc) plan(ctx context.Context, have []commit.ID) (p pullPlan, err error
 	look := func(s *stored.State) (err error) {
 		p = pullPlan{tip: s.Tip, count: uint64(s.Core.Recent()), missing: s.Core.Since(store.IDs(s.Tip.Heads), have)}
 		p.peerAhead = slices.ContainsFunc(have, func(id commit.ID) bool { return !s.Core.Has(id) })
-		p.delegated = roster.IsDelegated(s.Core)
 		if s.Core.Compacted() && !slices.ContainsFunc(have, s.Core.Has) {
 			p.base = new(crdt.Base)
 			*p.base, err = s.Core.Origin()
@@ -78,11 +75,6 @@ func (d *Doc) Send(ctx context.Context, st *stream.Stream, to peer.ID, req wire.
 		return err
 	}
 	p := packer.Packer{Store: d.set.Store, Doc: d.id, Key: d.set.Key, Live: d.liveHeads, Bundle: wire.NewBundleWriter(st)}
-	if x.delegated {
-		if err := p.Bundle.MarkDelegated(); err != nil {
-			return err
-		}
-	}
 	if x.base != nil {
 		if err := p.Bundle.Base(*x.base); err != nil {
 			return err
