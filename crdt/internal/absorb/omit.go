@@ -29,26 +29,20 @@ func (v *value) omit(d *core.Doc, o *state.Object, merges []receipt.Key) error {
 	if len(merges) == 0 || (o.Name.Kind != commit.Text && o.Name.Kind != commit.List) {
 		return nil
 	}
-	rest := v.elements
+	all := v.elements
 	if o.Name.Kind == commit.Text {
-		rest = strings.Split(v.data, "")
+		all = strings.Split(v.data, "")
 	}
 
 	read := d.Reader()
 	var kept units
 	var splices []marks.Splice
-	for _, run := range o.Sequence().Lifetimes(&d.History.Graph, d.Rules) {
-		isDeleted := slices.ContainsFunc(run.Deleted, func(n int) bool { return !d.IsVoid(n) })
-		if isDeleted || (run.Inserted > 0 && d.IsVoid(run.Inserted)) {
-			continue
-		}
-		n := min(run.N, len(rest))
-		if _, key, ok := receipt.ParseMarker(markerOf(d, read, run.Inserted)); ok && slices.Contains(merges, key) {
-			splices = append(splices, marks.Splice{Pos: len(kept), Old: n})
+	for _, s := range o.Sequence().Outline(&d.History.Graph, d.Rules) {
+		if _, key, ok := receipt.ParseMarker(markerOf(d, read, s.Inserted)); ok && slices.Contains(merges, key) {
+			splices = append(splices, marks.Splice{Pos: len(kept), Old: s.Width()})
 		} else {
-			kept = append(kept, rest[:n]...)
+			kept = append(kept, all[s.Pos:s.Pos+s.Width()]...)
 		}
-		rest = rest[n:]
 	}
 
 	if o.Name.Kind == commit.List {

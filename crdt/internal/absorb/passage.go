@@ -34,22 +34,14 @@ func (m *merging) layoutOf(p *edit.Path, all units, isText bool) layout {
 	}
 
 	stands := func(n int) bool { return m.isMerge(n) && !m.hasLost(n) }
-	pos := 0
-	for _, run := range o.Sequence().Lifetimes(&page.History.Graph, page.Rules) {
-		if run.Inserted > 0 && page.IsVoid(run.Inserted) {
-			continue
-		}
-		deletions := slices.DeleteFunc(slices.Clone(run.Deleted), page.IsVoid)
-		isCopy := stands(run.Inserted) || (m.template.isShared && m.template.has(run.Inserted))
-		if isCopy && !slices.ContainsFunc(deletions, stands) {
-			l.copied += run.N
-		}
-		if len(deletions) > 0 {
-			continue
+	for _, s := range o.Sequence().Outline(&page.History.Graph, page.Rules) {
+		isCopy := stands(s.Inserted) || (m.template.isShared && m.template.has(s.Inserted))
+		if isCopy && !s.IsVoid && !slices.ContainsFunc(s.Deleted, stands) {
+			l.copied += s.N
 		}
 
-		isKept := !m.hasLost(run.Inserted)
-		for end := min(pos+run.N, len(all)); pos < end; pos++ {
+		isKept := !m.hasLost(s.Inserted)
+		for pos := s.Pos; pos < s.Pos+s.Width(); pos++ {
 			if isKept {
 				l.kept = append(l.kept, pos)
 			}

@@ -84,9 +84,9 @@ func export(h *history.History, o *state.Object) *repair.Object {
 	return found
 }
 
-func (r repairing) Lifetimes(path []state.Name) []sequence.Lifetime {
+func (r repairing) Outline(path []state.Name) []sequence.Stretch {
 	h := r.doc.History
-	return r.doc.State.Root.Descend(path).Sequence().Lifetimes(&h.Graph, r.doc.Rules)
+	return r.doc.State.Root.Descend(path).Sequence().Outline(&h.Graph, r.doc.Rules)
 }
 
 func (r repairing) Begin(path []state.Name, marker string) bool {

@@ -8,29 +8,18 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/sequence"
 )
 
-// A stretch is a range of adjacent elements in the corrected text or list. Its Deleted holds only valid commits.
+// A stretch is a range of adjacent elements in the corrected text or list.
 type stretch struct {
-	sequence.Lifetime
-	void  bool // its insertion is void
-	pos   int  // the number of shown elements before it
-	index int  // in the outline
+	sequence.Stretch
+	index int // in the outline
 }
-
-func (s *stretch) shown() bool { return !s.void && len(s.Deleted) == 0 }
 
 // outline returns all elements that the text or list has ever had, in order.
 func (c *correction) outline() []stretch {
-	if c.stretches != nil {
-		return c.stretches
-	}
-	pos := 0
-	isVoid := func(n int) bool { return c.IsVoid(c.Graph.Heads(), n) }
-	for _, l := range c.Lifetimes(c.path) {
-		l.Inserted = max(l.Inserted, 0)
-		l.Deleted = slices.DeleteFunc(slices.Clone(l.Deleted), isVoid)
-		s := stretch{l, isVoid(l.Inserted), pos, len(c.stretches)}
-		c.stretches = append(c.stretches, s)
-		pos += s.width()
+	if c.stretches == nil {
+		for i, s := range c.Outline(c.path) {
+			c.stretches = append(c.stretches, stretch{s, i})
+		}
 	}
 	return c.stretches
 }
@@ -38,7 +27,7 @@ func (c *correction) outline() []stretch {
 // wasShown reports whether the valid commits of a version show a stretch.
 func (c *correction) wasShown(s *stretch, version []int) bool {
 	has := func(n int) bool { return c.Graph.Contains(version, n) }
-	if s.void || !has(s.Inserted) {
+	if s.IsVoid || !has(s.Inserted) {
 		return false
 	}
 	if s.Absences == nil {
@@ -56,11 +45,11 @@ type passage struct{ start, end int }
 func (c *correction) passages(wanted func(n int) bool) (list []passage) {
 	for _, s := range c.outline() {
 		switch last := len(list) - 1; {
-		case !s.shown() || !wanted(s.Inserted):
-		case last >= 0 && list[last].end == s.pos:
+		case !s.Shows() || !wanted(s.Inserted):
+		case last >= 0 && list[last].end == s.Pos:
 			list[last].end += s.N
 		default:
-			list = append(list, passage{s.pos, s.pos + s.N})
+			list = append(list, passage{s.Pos, s.Pos + s.N})
 		}
 	}
 	return list
@@ -128,15 +117,8 @@ func dataOf(elements []element) string {
 func (e element) number() int { return e.First + e.offset }
 
 // start and end return the present positions before and after the element. They are equal unless it is shown.
-func (e element) start() int { return e.pos + min(e.offset, e.width()) }
-func (e element) end() int   { return e.pos + min(e.offset+1, e.width()) }
-
-func (s *stretch) width() int {
-	if s.shown() {
-		return s.N
-	}
-	return 0
-}
+func (e element) start() int { return e.Pos + min(e.offset, e.Width()) }
+func (e element) end() int   { return e.Pos + min(e.offset+1, e.Width()) }
 
 // adjacent splits elements into groups of neighbours in one stretch.
 func adjacent(elements []element) (groups [][]element) {
@@ -169,7 +151,7 @@ func (w *splicer) insert(pos, n int, data string) {
 // delete deletes those of the elements that are still shown.
 func (w *splicer) delete(elements []element) {
 	for _, group := range adjacent(elements) {
-		if group[0].shown() {
+		if group[0].Shows() {
 			w.doc.delete(w.at, group[0].start()+w.shift, len(group))
 			w.shift -= len(group)
 		}
@@ -179,7 +161,7 @@ func (w *splicer) delete(elements []element) {
 // restore inserts copies of the elements whose insertion is void, unless a valid edit has deleted them.
 func (w *splicer) restore(elements []element) {
 	for _, group := range adjacent(elements) {
-		if first := group[0]; first.void && len(first.Deleted) == 0 {
+		if first := group[0]; first.IsVoid && len(first.Deleted) == 0 {
 			w.insert(first.start(), len(group), dataOf(group))
 		}
 	}

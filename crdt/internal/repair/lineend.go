@@ -50,13 +50,13 @@ func (c *correction) keepOneEnd() {
 	ends := c.endsOfLine()
 
 	// Any writer deletes the surplus, since that adds nothing.
-	if shown := where(ends, (*stretch).shown); len(shown) > 0 {
+	if shown := where(ends, (*stretch).Shows); len(shown) > 0 {
 		c.repair(lineEndPrefix, func() {
 			last := shown[len(shown)-1]
 			for _, s := range slices.Backward(shown[:len(shown)-1]) {
-				c.delete(c.path, s.pos, 1)
+				c.delete(c.path, s.Pos, 1)
 			}
-			c.moveFormats(ends, last.pos-len(shown)+1)
+			c.moveFormats(ends, last.Pos-len(shown)+1)
 		})
 		return
 	}
@@ -69,7 +69,7 @@ func (c *correction) keepOneEnd() {
 		return
 	}
 	c.repair(lineEndPrefix, func() {
-		pos := ends[len(ends)-1].pos
+		pos := ends[len(ends)-1].Pos
 		c.Add(c.path, commit.Op{Code: commit.OpInsert, Pos: pos, Count: 1, Data: []byte{'\n'}})
 		c.moveFormats(ends, pos)
 	})
@@ -96,7 +96,7 @@ func (c *correction) endsOfLine() []*stretch {
 	for i := range c.outline() {
 		s := &c.stretches[i]
 		m := c.MarkOf(s.Inserted)
-		if s.void || s.N != 1 || (m != marker.LineEnd && !strings.HasPrefix(m, lineEndPrefix)) {
+		if s.IsVoid || s.N != 1 || (m != marker.LineEnd && !strings.HasPrefix(m, lineEndPrefix)) {
 			continue
 		}
 
@@ -120,8 +120,8 @@ func (c *correction) hasOwn(ends []*stretch) bool {
 
 // beginsLine reports whether a further line lies between two line ends: someone has typed behind the first while it showed.
 func (c *correction) beginsLine(first, next *stretch) bool {
-	isBehind := func(s stretch) bool { return !s.void && c.wasShown(first, c.Graph.Parents(nil, s.Inserted)) }
-	start := first.pos + first.width()
+	isBehind := func(s stretch) bool { return !s.IsVoid && c.wasShown(first, c.Graph.Parents(nil, s.Inserted)) }
+	start := first.Pos + first.Width()
 	return slices.ContainsFunc(c.stretches[first.index+1:next.index+1], isBehind) ||
-		strings.Contains(c.target.Part(start, next.pos-start), "\n")
+		strings.Contains(c.target.Part(start, next.Pos-start), "\n")
 }

@@ -115,7 +115,7 @@ func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]ele
 			}
 			p.linkToGap(e, to)
 		case isInPlace, c.isHelping, c.leavesToOther(e.stretch): // one steward alone moves text, which would otherwise appear twice
-		case e.shown():
+		case e.Shows():
 			p.move(e, to, c.target.Part(e.start(), 1))
 		default:
 			// Typed text that was deleted again may still be the end of a format.
@@ -220,7 +220,7 @@ type link struct {
 
 func (p *plan) delete(elements ...element) {
 	for _, e := range elements {
-		if e.shown() {
+		if e.Shows() {
 			p.deleted[e.start()] = true
 		}
 	}
@@ -232,7 +232,7 @@ func (p *plan) move(e element, to int, data string) {
 }
 
 func (p *plan) link(e, counterpart element) {
-	p.links[e.number()] = link{counterpart.start(), !counterpart.shown()}
+	p.links[e.number()] = link{counterpart.start(), !counterpart.Shows()}
 }
 
 func (p *plan) linkToGap(e element, pos int) { p.links[e.number()] = link{pos, true} }

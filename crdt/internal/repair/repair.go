@@ -87,7 +87,7 @@ type History interface {
 type State interface {
 	// Object returns nil if there is none.
 	Object(path []Name) *Object
-	Lifetimes(path []Name) []sequence.Lifetime
+	Outline(path []Name) []sequence.Stretch
 	// Content returns the values of a version, without those of deleted items.
 	Content(version []int) []Leaf
 	Record(twin string) receipt.Record

@@ -128,7 +128,7 @@ func (c *correction) withdrawnSurvivors() (list []element) {
 
 	withdrawal := c.markerFor(marker.Correction, c.own)
 	isOtherDeletion := func(n int) bool { return c.MarkOf(n) != withdrawal }
-	isOnlyWithdrawn := func(e element) bool { return !e.shown() && !slices.ContainsFunc(e.Deleted, isOtherDeletion) }
+	isOnlyWithdrawn := func(e element) bool { return !e.Shows() && !slices.ContainsFunc(e.Deleted, isOtherDeletion) }
 	for _, mine := range k.insertions[c.own] {
 		if k.survivorOf(mine) == mine {
 			list = append(list, where(mine.elements, isOnlyWithdrawn)...)

@@ -57,6 +57,44 @@ func (s *Sequence) Lifetimes(g *causal.Graph, judge Judge) (list []Lifetime) {
 	return list
 }
 
+// Stretch is a Lifetime as the present version sees it. Deleted holds only valid commits, and Inserted is 0 for elements
+// that are older than the log.
+type Stretch struct {
+	Lifetime
+	IsVoid bool // its insertion is
+	Pos    int  // the number of shown elements before it
+}
+
+// Shows reports whether the sequence has the elements.
+func (s *Stretch) Shows() bool { return !s.IsVoid && len(s.Deleted) == 0 }
+
+// Width returns the number of its elements that show.
+func (s *Stretch) Width() int {
+	if s.Shows() {
+		return s.N
+	}
+	return 0
+}
+
+// Outline is Lifetimes with the present state of each run.
+func (s *Sequence) Outline(g *causal.Graph, judge Judge) (list []Stretch) {
+	void := judge.Void(g.Heads())
+	isVoid := func(c int) bool {
+		_, found := slices.BinarySearch(void, c)
+		return found
+	}
+
+	pos := 0
+	for _, l := range s.Lifetimes(g, judge) {
+		stretch := Stretch{Lifetime: l, IsVoid: isVoid(l.Inserted), Pos: pos}
+		stretch.Inserted = max(l.Inserted, 0)
+		stretch.Deleted = slices.DeleteFunc(slices.Clone(l.Deleted), isVoid)
+		list = append(list, stretch)
+		pos += stretch.Width()
+	}
+	return list
+}
+
 func (l *Lifetime) hasFlipped(flips map[int][]int) bool {
 	return flips[l.Inserted] != nil || slices.ContainsFunc(l.Deleted, func(c int) bool { return flips[c] != nil })
 }

@@ -29,9 +29,7 @@ func (l *List) do(s *Step, op commit.Op) {
 	if len(l.fresh) == 0 {
 		l.first = first
 	}
-	for _, v := range commit.Values(op.Data) {
-		l.fresh = append(l.fresh, string(v))
-	}
+	l.fresh = append(l.fresh, valuesOf(op)...)
 }
 
 func (l *List) merge(g *causal.Graph, judge sequence.Judge) {
