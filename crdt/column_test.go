@@ -57,3 +57,20 @@ func BenchmarkList(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkReplace is replacing one value of a list by its index.
+func BenchmarkReplace(b *testing.B) {
+	for _, n := range []int{1000, 100_000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			r := group(b, 1)[0]
+			for range n / 1000 {
+				r.edit(func(tx *crdt.Tx) { tx.List("l").Insert(0, make([]any, 1000)...) })
+			}
+			i := 0
+			for b.Loop() {
+				i = (i + 7919) % n
+				r.edit(func(tx *crdt.Tx) { tx.List("l").ReplaceAt(nil, map[int]any{i: i}) })
+			}
+		})
+	}
+}

@@ -150,6 +150,7 @@ func join(c *core.Doc) *Doc {
 		d.cursors.Reset()
 		d.authors.Reset()
 		d.texts.Reset()
+		d.undos.Reset()
 		d.migrations.Reset()
 	}
 	return d

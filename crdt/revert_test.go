@@ -315,3 +315,26 @@ func BenchmarkUndosInARow(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkUndoAndRedoAll types a text, undoes all of it and redoes that. The time per keystroke must not grow with their number.
+func BenchmarkUndoAndRedoAll(b *testing.B) {
+	for _, keys := range []int{1_000, 10_000} {
+		b.Run(fmt.Sprint(keys, " keystrokes"), func(b *testing.B) {
+			for b.Loop() {
+				r := group(b, 1)[0]
+				for i := range keys {
+					r.edit(typing(i/2, "x"))
+				}
+				for _, step := range []func() error{r.Undo, r.Redo} {
+					for range keys {
+						r.sealAfter(step())
+					}
+				}
+				if len(r.text()) != keys {
+					b.Fatalf("%d of %d keystrokes are back", len(r.text()), keys)
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*keys), "µs/keystroke")
+		})
+	}
+}

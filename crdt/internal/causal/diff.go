@@ -96,6 +96,9 @@ func (g *Graph) diff(a, b []int, visit func(Span, side) bool) {
 	}
 	for f.apart > 0 {
 		v := f.pop()
+		if v.from == both && g.isCritical(v.commit) {
+			return // both versions have all earlier commits, however old a parent in the frontier is
+		}
 		i := g.runOf(v.commit)
 		first := int(g.runs[i].first)
 
@@ -117,6 +120,11 @@ func (g *Graph) diff(a, b []int, visit func(Span, side) bool) {
 			f.push(int(p), v.from)
 		}
 	}
+}
+
+func (g *Graph) isCritical(c int) bool {
+	_, ok := g.Critical(c)
+	return ok
 }
 
 // Contains reports whether c is in the version.

@@ -89,19 +89,19 @@ func (l *log) oldestTarget(first, end int) int {
 // commits, which are ascending, are left out.
 func (l *log) flips(void []int) map[int][]int {
 	flips := make(map[int][]int)
-	var board switchboard
+	var board Switchboard
 	for _, r := range l.reverts {
 		if _, isVoid := slices.BinarySearch(void, r.commit); isVoid {
 			continue
 		}
-		board.add(r.targets, 1)
-		for c, by, ok := board.next(); ok; c, by, ok = board.next() {
+		board.Add(r.targets, 1)
+		for c, by, ok := board.Next(); ok; c, by, ok = board.Next() {
 			if _, isVoid := slices.BinarySearch(void, c); isVoid {
 				continue
 			}
 			flips[c] = append(flips[c], r.commit)
 			for _, earlier := range l.revertsIn(c, c+1) {
-				board.add(earlier.targets, -by)
+				board.Add(earlier.targets, -by)
 			}
 		}
 	}
@@ -118,19 +118,19 @@ func withoutOldParents(g *causal.Graph, parents []int) []int {
 	return slices.DeleteFunc(parents, func(p int) bool { return p < before })
 }
 
-// A switchboard counts the reasons for which commits have no effect. The zero value knows none.
-type switchboard struct {
+// A Switchboard counts the reasons for which commits have no effect. The zero value knows none.
+type Switchboard struct {
 	switches map[int]commitSwitch
 	due      []int // commits whose count has changed, ascending
 }
 
 type commitSwitch struct {
 	reasons int32
-	isOff   bool // as next has reported it
+	isOff   bool // as Next has reported it
 }
 
-// add adds to the reasons of some commits.
-func (b *switchboard) add(commits []int, by int32) {
+// Add adds to the reasons of some commits.
+func (b *Switchboard) Add(commits []int, by int32) {
 	if b.switches == nil {
 		b.switches = make(map[int]commitSwitch)
 	}
@@ -144,9 +144,12 @@ func (b *switchboard) add(commits []int, by int32) {
 	}
 }
 
-// next returns a commit that goes off, with 1, or on again, with -1. The newest comes first: it decides about older ones
+// IsOff reports whether Next has last reported that commit c goes off.
+func (b *Switchboard) IsOff(c int) bool { return b.switches[c].isOff }
+
+// Next returns a commit that goes off, with 1, or on again, with -1. The newest comes first: it decides about older ones
 // only, so each commit changes once, however the reverts are nested.
-func (b *switchboard) next() (c int, by int32, ok bool) {
+func (b *Switchboard) Next() (c int, by int32, ok bool) {
 	for len(b.due) > 0 {
 		c, b.due = b.due[len(b.due)-1], b.due[:len(b.due)-1]
 		s := b.switches[c]
@@ -165,21 +168,24 @@ func (b *switchboard) next() (c int, by int32, ok bool) {
 
 // settle gives the walker's version the effect of the commits that have gone off or on.
 func (w *walker) settle() {
-	for c, by, ok := w.inVersion.next(); ok; c, by, ok = w.inVersion.next() {
+	for c, by, ok := w.inVersion.Next(); ok; c, by, ok = w.inVersion.Next() {
 		w.toggle(causal.Span{First: c, End: c + 1}, by, -by)
 	}
 }
 
 // revert applies a revert. A void one counts only in the versions that do not know it to be void.
 func (w *walker) revert(r *reversal, void bool) {
-	w.inVersion.add(r.targets, 1)
+	w.inVersion.Add(r.targets, 1)
 	w.settle()
-	if void {
-		return
+	if !void {
+		w.switchPresent(r.targets, 1)
 	}
+}
 
-	w.inPresent.add(r.targets, 1)
-	for c, by, ok := w.inPresent.next(); ok; c, by, ok = w.inPresent.next() {
+// switchPresent adds to the reasons for which some commits have no effect in the present sequence.
+func (w *walker) switchPresent(commits []int, reasons int32) {
+	w.inPresent.Add(commits, reasons)
+	for c, by, ok := w.inPresent.Next(); ok; c, by, ok = w.inPresent.Next() {
 		if _, isVoid := slices.BinarySearch(w.void, c); !isVoid {
 			w.affect(causal.Span{First: c, End: c + 1}, by, -by, inPresent)
 		}
@@ -255,27 +261,53 @@ func (s *Sequence) directRevert(g *causal.Graph, judge Judge, r *reversal, sink 
 	r.growth = s.length - before
 }
 
-// record replays some commits that may show old elements again. It returns the changes of the reverts or, if isWhole, all. The
-// replay goes back until it has the insertion of each element that returns.
+// record replays some commits that may show old elements again. It returns the changes of the reverts or, if isWhole, all.
 func (s *Sequence) record(g *causal.Graph, judge Judge, commits causal.Span, isWhole bool) *recording {
-	w := s.walker
-	if w == nil || !w.canFollow() || s.log.oldestTarget(w.next, commits.End) <= w.base {
-		w = s.walkerBefore(g, judge, commits.First, commits.End)
-	}
-	for {
-		changes := new(recording)
+	return s.replayReverts(g, judge, commits, commits.First, func(w *walker, changes *recording) {
 		var others Sink
 		if isWhole {
 			others = changes
 		}
+		w.follow(commits.End, others)
+	})
+}
+
+// Preview passes a sink the changes that a revert of some commits would make now. They are ascending, and the whole log
+// must have been merged. The revert then continues the same replay.
+func (s *Sequence) Preview(g *causal.Graph, judge Judge, targets []int, sink Sink) {
+	s.replayReverts(g, judge, causal.Span{First: g.Len(), End: g.Len()}, targets[0], func(w *walker, _ *recording) {
+		w.switchPresent(targets, 1)
+		w.reverted = nil
+		w.switchPresent(targets, -1)
+	}).play(sink)
+}
+
+// replayReverts takes a walker to the start of some commits, and records the reverts that do applies there. The walker
+// begins before commit oldest, before the targets, and before the insertion of each element that returns.
+//
+// Each of a run of undos reaches a little further back. So a walker that falls short gives way to one that reaches several
+// times as far, which keeps the run linear.
+func (s *Sequence) replayReverts(g *causal.Graph, judge Judge, commits causal.Span, oldest int, do func(*walker, *recording)) *recording {
+	further := func(w *walker) *walker {
+		return s.walkerBefore(g, judge, max(0, min(oldest, w.base-backFactor*(commits.End-w.base))), commits.End)
+	}
+	w := s.walker
+	switch {
+	case w == nil || !w.canFollow():
+		w = s.walkerBefore(g, judge, oldest, commits.End)
+	case min(oldest, s.log.oldestTarget(w.next, commits.End)) <= w.base:
+		w = further(w)
+	}
+
+	for ; ; w = further(w) {
+		changes := new(recording)
 		w.follow(commits.First, nil)
 		w.reverted = changes
-		w.follow(commits.End, others)
+		do(w, changes)
 		w.reverted = nil
 		if !w.isBlind {
 			s.walker, w.isKept = w, true
 			return changes
 		}
-		w = s.walkerBefore(g, judge, max(0, w.base-backFactor*(commits.End-w.base)), commits.End)
 	}
 }

@@ -71,8 +71,8 @@ type walker struct {
 
 	occupants map[int32]*occupant // the elements of slots
 
-	inVersion switchboard // the commits that are void or reverted in the walker's version
-	inPresent switchboard // those that are reverted in the present one
+	inVersion Switchboard // the commits that are void or reverted in the walker's version
+	inPresent Switchboard // those that are reverted in the present one
 	reverted  Sink        // receives the changes of reverts, or nil
 	isBlind   bool        // elements have returned that are older than base, whose numbers it does not know
 	reached   int64       // the operations that the commits before next had when they were replayed
@@ -163,7 +163,7 @@ func (w *walker) move(version []int) {
 	}
 	for _, c := range w.hidden {
 		if _, stays := slices.BinarySearch(hidden, c); !stays {
-			w.inVersion.add([]int{c}, -1)
+			w.inVersion.Add([]int{c}, -1)
 		}
 	}
 	retreat, advance := w.graph.Diff(w.at, version)
@@ -175,7 +175,7 @@ func (w *walker) move(version []int) {
 	}
 	for _, c := range hidden {
 		if _, was := slices.BinarySearch(w.hidden, c); !was {
-			w.inVersion.add([]int{c}, 1)
+			w.inVersion.Add([]int{c}, 1)
 		}
 	}
 	w.settle()
@@ -226,7 +226,7 @@ func (w *walker) affect(s causal.Span, inserted, deleted int32, in side) {
 			change(w, int32(p.element-w.origin), int32(p.n), inserted)
 			continue
 		case revert:
-			board.add(w.log.reverts[p.pos].targets, deleted)
+			board.Add(w.log.reverts[p.pos].targets, deleted)
 			continue
 		}
 		for k := w.firstDeletion(i); k != none; k = w.deletions[k].next {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -43,6 +44,36 @@ func (i *Elements[E]) Hunks() (list []Hunk[E], err error) {
 	}
 	return list, nil
 }
+
+// LenAfterRevert returns the length that a text or list would have after a revert of some commits, which are ascending.
+// It fails if the elements that would return cannot be read.
+func (f *Rollback) LenAfterRevert(o *Object, targets []int) (int, error) {
+	if o.Name.Kind == commit.Text {
+		return TextElements(f, o).lenAfterRevert(targets)
+	}
+	return ListElements(f, o).lenAfterRevert(targets)
+}
+
+func (i *Elements[E]) lenAfterRevert(targets []int) (int, error) {
+	st, seq := i.rollback.state, i.Object.Sequence()
+	p := &preview[E]{elements: i, length: seq.Len()}
+	seq.Preview(&st.history.Graph, st.judge, targets, p)
+	return p.length, p.err
+}
+
+// preview is a sink that reads the elements which it is passed, and keeps none.
+type preview[E comparable] struct {
+	elements *Elements[E]
+	length   int
+	err      error
+}
+
+func (p *preview[E]) Insert(_, first, n int) {
+	_, err := p.elements.Append(nil, first, n)
+	p.length, p.err = p.length+n, cmp.Or(p.err, err)
+}
+
+func (p *preview[E]) Delete(_, n int) { p.length -= n }
 
 // Earlier returns the whole text or list in its earlier state, given its Hunks.
 func (i *Elements[E]) Earlier(hunks []Hunk[E]) []E {

@@ -41,10 +41,8 @@ func (u *Undoer) skipping(commits []int) *supposition {
 	return &supposition{rules: u.doc.Rules, skipped: slices.Compact(slices.Sorted(slices.Values(commits)))}
 }
 
-// undone returns the commits that are undone by one that is neither undone nor void.
-func (u *Undoer) undone() map[int]bool { return u.undoneWith(nil) }
-
-// undoneWith returns the result of undone after a new commit that undoes the targets.
+// undoneWith returns the commits that are undone, by one that is neither undone nor void, after a new commit that undoes
+// the targets.
 func (u *Undoer) undoneWith(targets []int) map[int]bool {
 	undos := u.doc.History.Undos
 	undone := make(map[int]bool)

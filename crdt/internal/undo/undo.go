@@ -4,7 +4,8 @@
 // the difference between the present state and that of a supposed history, in which the targets have no effect. Package
 // state computes that by a rollback.
 //
-// Read undo.go first, which chooses the targets. supposition.go makes the histories, and revert.go the edits. Texts
+// Read undo.go first, which chooses the targets with the help of ledger.go. direct.go undoes mere typing. For all else
+// supposition.go makes the histories, and revert.go the edits. Texts
 // need sequences.go and marks.go, and across a horizon copies.go. Items of trees need items.go, and keys with several kinds
 // kinds.go. correct.go and counters.go repair an undo that has crossed a concurrent edit. erase.go uses the same means
 // for another end.
@@ -17,6 +18,7 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/causal"
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
 	"github.com/p2pnode/p2pnode/crdt/internal/edit"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
@@ -28,26 +30,28 @@ import (
 // RevertMax is the maximum number of commits that [Undoer.Revert] takes: one commit must list them all.
 const RevertMax = 2048
 
-// Undoer undoes the commits of a document's author. It has no state of its own: the history links each undo to its
-// targets.
+// Undoer undoes the commits of a document's author. It stores nothing: the history links each undo to its targets.
 type Undoer struct {
 	doc    *core.Doc
 	editor *edit.Editor
 	texts  *richtext.Texts
+	known  *ledger // nil until it is needed
 }
 
 // New returns an Undoer that writes through an editor.
 func New(d *core.Doc, editor *edit.Editor, texts *richtext.Texts) *Undoer {
-	return &Undoer{d, editor, texts}
+	return &Undoer{doc: d, editor: editor, texts: texts}
 }
 
 // Undo reverts the author's latest transaction that is not yet undone.
 func (u *Undoer) Undo() error {
-	h := u.doc.History
-	undone := u.undone()
-	return u.undo(func(mine []int, i int) (targets []int, done bool, err error) {
+	if err := u.doc.CheckReady("undo in"); err != nil {
+		return err
+	}
+	h, l := u.doc.History, u.ledger()
+	return u.undo(l.mine, &l.passedByUndo, func(mine []int, i int) (targets []int, done bool, err error) {
 		n := mine[i]
-		if h.Undos[n] != nil || undone[n] || len(u.withoutMigrations(mine[i:i+1])) == 0 {
+		if h.Undos[n] != nil || l.isUndone(n) || len(u.withoutMigrations(mine[i:i+1])) == 0 {
 			return nil, false, nil
 		}
 		edits, err := u.doc.Edited(n)
@@ -62,20 +66,22 @@ func (u *Undoer) Undo() error {
 // Redo reverts the author's latest Undo that is not yet redone. The error is [history.ErrMissing] if
 // there is none, or if the author has edited since.
 func (u *Undoer) Redo() error {
-	h := u.doc.History
-	undone := u.undone()
-	return u.undo(func(mine []int, i int) (targets []int, done bool, err error) {
+	if err := u.doc.CheckReady("undo in"); err != nil {
+		return err
+	}
+	h, l := u.doc.History, u.ledger()
+	return u.undo(l.mine, &l.passedByRedo, func(mine []int, i int) (targets []int, done bool, err error) {
 		n := mine[i]
 		if h.Undos[n] == nil {
 			edits, err := u.doc.Edited(n)
 			return nil, edits && len(u.withoutMigrations(mine[i:i+1])) > 0, err
 		}
-		if undone[n] || u.doc.IsUpkeep(n) || slices.ContainsFunc(h.Undos[n], func(t int) bool { return h.Undos[t] != nil }) {
+		if l.isUndone(n) || u.doc.IsUpkeep(n) || slices.ContainsFunc(h.Undos[n], func(t int) bool { return h.Undos[t] != nil }) {
 			return nil, false, nil
 		}
 		// An Undo that needed several commits is redone as a whole.
 		first := i
-		for first > 0 && !undone[mine[first-1]] && slices.ContainsFunc(h.Undos[mine[first-1]], func(t int) bool { return slices.Contains(h.Undos[n], t) }) {
+		for first > 0 && !l.isUndone(mine[first-1]) && slices.ContainsFunc(h.Undos[mine[first-1]], func(t int) bool { return slices.Contains(h.Undos[n], t) }) {
 			first--
 		}
 		return mine[first : i+1], true, nil
@@ -83,14 +89,15 @@ func (u *Undoer) Redo() error {
 }
 
 // undo passes the author's commits to choose, the newest first, until it returns targets or done. It reverts the
-// targets.
-func (u *Undoer) undo(choose func(mine []int, i int) (targets []int, done bool, err error)) error {
-	if err := u.doc.CheckReady("undo in"); err != nil {
-		return err
-	}
+// targets. It skips the range of commits that the last call has passed, and updates it.
+func (u *Undoer) undo(mine []int, passed *causal.Span, choose func(mine []int, i int) (targets []int, done bool, err error)) error {
 	h := u.doc.History
-	mine := h.CommitsBy(u.doc.Author)
-	for i, n := range slices.Backward(mine) {
+	for i := len(mine) - 1; i >= 0; i-- {
+		if passed.First <= i && i < passed.End {
+			i = passed.First
+			continue
+		}
+		n := mine[i]
 		if n == 0 {
 			break // nothing before it is here
 		}
@@ -102,6 +109,7 @@ func (u *Undoer) undo(choose func(mine []int, i int) (targets []int, done bool, 
 			return fmt.Errorf("undo in %s: %w", u.doc.ID, err)
 		}
 		if len(targets) > 0 {
+			*passed = causal.Span{First: i + 1, End: len(mine)}
 			return u.revert(targets)
 		}
 		if done {
@@ -122,9 +130,8 @@ func (u *Undoer) Revert(commits ...commit.ID) error {
 	if len(commits) > RevertMax {
 		return fmt.Errorf("undo %d commits in %s: the limit is %d: %w", len(commits), u.doc.ID, RevertMax, edit.ErrFull)
 	}
-	h := u.doc.History
-	undone := u.undone()
-	targets := slices.DeleteFunc(h.Known(commits), func(n int) bool { return n == 0 || undone[n] || u.doc.IsVoid(n) })
+	h, l := u.doc.History, u.ledger()
+	targets := slices.DeleteFunc(h.Known(commits), func(n int) bool { return n == 0 || l.isUndone(n) || u.doc.IsVoid(n) })
 	targets = u.withoutMigrations(targets)
 	if len(targets) == 0 {
 		return fmt.Errorf("undo in %s: %w", u.doc.ID, history.ErrMissing)
@@ -140,15 +147,10 @@ func (u *Undoer) revert(targets []int) error {
 	if err := u.editor.Writable(); err != nil {
 		return err
 	}
-	r := u.newReverting(targets[0], targets, u.transitionFor(targets))
-	for _, n := range targets {
-		r.touch(r.Touched, n)
+	edits, err := u.direct(targets)
+	if err == nil && edits == nil {
+		edits, err = u.supposed(targets)
 	}
-	r.Fail(r.touchHidden())
-	r.touchErased(r.transition.from.skipped, func(live []state.Name) bool {
-		return r.Touched.Covers(live) && !u.doc.State.Root.Descend(live).IsThere()
-	})
-	edits, err := r.inverse(targets)
 	if err != nil {
 		return fmt.Errorf("undo in %s: %w", u.doc.ID, err)
 	}
@@ -158,4 +160,17 @@ func (u *Undoer) revert(targets []int) error {
 		u.editor.Discard()
 	}
 	return err
+}
+
+// supposed returns the edits that lead to the state of a history without some commits.
+func (u *Undoer) supposed(targets []int) ([]edit.Edit, error) {
+	r := u.newReverting(targets[0], targets, u.transitionFor(targets))
+	for _, n := range targets {
+		r.touch(r.Touched, n)
+	}
+	r.Fail(r.touchHidden())
+	r.touchErased(r.transition.from.skipped, func(live []state.Name) bool {
+		return r.Touched.Covers(live) && !u.doc.State.Root.Descend(live).IsThere()
+	})
+	return r.inverse(targets)
 }
