@@ -39,11 +39,25 @@ func (r *replica) jot(word string) {
 	})
 }
 
+// drop deletes a word from the text and the list.
+func (r *replica) drop(word string) {
+	v := r.View()
+	r.edit(func(tx *crdt.Tx) {
+		tx.Text("text").Delete(strings.Index("\n"+r.lines(), "\n"+word+"\n"), len(word)+1)
+		tx.List("list").Delete(slices.Index(v["list"].([]any), any(word)), 1)
+	})
+}
+
+func (r *replica) lines() string {
+	text, _ := r.View()["text"].(string)
+	return text
+}
+
 // words returns those of the text and of the list, sorted.
 func (r *replica) words() (lines, items []string) {
-	v := r.View()
-	list := strings.Trim(fmt.Sprint(v["list"]), "[]")
-	return slices.Sorted(strings.FieldsSeq(v["text"].(string))), slices.Sorted(strings.FieldsSeq(list))
+	values, _ := r.View()["list"].([]any)
+	list := strings.Trim(fmt.Sprint(values), "[]")
+	return slices.Sorted(strings.FieldsSeq(r.lines())), slices.Sorted(strings.FieldsSeq(list))
 }
 
 // hasOnce checks that a document has these words, in any order, and has counted each once.
@@ -174,6 +188,40 @@ func TestATwinOfTwoTwinsCountsOnce(t *testing.T) {
 	}
 }
 
+// The history of a twin does not show the text of a third if it is compacted, or if a further twin has passed that on.
+func TestAThirdTwinCountsOnceWithoutItsHistory(t *testing.T) {
+	for name, merge := range map[string]func(all []desk){
+		"compacted": func(all []desk) {
+			all[0].merge(2, 4)
+			compact(all, 1)
+			compact(all, 2)
+		},
+		"passed on": func(all []desk) {
+			all[0].merge(3, 4)
+			all[0].merge(2, 3)
+		},
+	} {
+		for _, order := range [][]int{{1, 2, 3, 4}, {2, 1, 3, 4}} {
+			t.Run(fmt.Sprint(name, order), func(t *testing.T) {
+				all := desks(t, 2, 5)
+				ann, bob := all[0], all[1]
+				bob[4].jot("x")
+				bob.merge(1, 4)
+				merge(all)
+				meet(all...)
+				ann.merge(0, order...)
+				ann[0].hasOnce("a", "b", "c", "d", "e", "x")
+
+				ann[4].drop("e")
+				ann.merge(0, order...)
+				if lines, items := ann[0].words(); strings.Join(lines, "") != "abcdx" || !slices.Equal(lines, items) {
+					t.Errorf("the page has %v and %v", lines, items)
+				}
+			})
+		}
+	}
+}
+
 // The page's text equals the twin's only since both have merged a third document. One of these merges is withdrawn.
 func TestAnEqualTextOfAThirdTwinStays(t *testing.T) {
 	ann := desks(t, 1, 3)[0]
@@ -190,22 +238,15 @@ func TestAnEqualTextOfAThirdTwinStays(t *testing.T) {
 
 // Bob's merges lose to Ann's, which has read other lines. Dan's continue Bob's.
 func TestEditsOfALostMerge(t *testing.T) {
-	drop := func(r *replica, word string) {
-		v := r.View()
-		r.edit(func(tx *crdt.Tx) {
-			tx.Text("text").Delete(strings.Index(v["text"].(string), word+"\n"), len(word)+1)
-			tx.List("list").Delete(slices.Index(v["list"].([]any), any(word)), 1)
-		})
-	}
 	for name, c := range map[string]struct {
 		edit func(bob, dan desk)
 		want string
 	}{
-		"a deletion holds": {func(bob, _ desk) { drop(bob[0], "b") }, "a buy:eggs buy:milk x y"},
+		"a deletion holds": {func(bob, _ desk) { bob[0].drop("b") }, "a buy:eggs buy:milk x y"},
 		"it spares a similar line": {func(bob, _ desk) {
 			bob[1].jot("buy:oil")
 			bob.merge(0, 1)
-			drop(bob[0], "buy:oil")
+			bob[0].drop("buy:oil")
 		}, "a b buy:eggs buy:milk x y"},
 		"typed text is moved once": {func(bob, dan desk) {
 			dan.fetch(bob)
@@ -235,6 +276,60 @@ func TestEditsOfALostMerge(t *testing.T) {
 				t.Errorf("the page has %v and %v, want %s", lines, items, c.want)
 			}
 		})
+	}
+}
+
+// Bob merges some edits of the twin, and undoes them there. His merge loses to Ann's, which has not read them.
+func TestAnUndoInTheTwinReachesALostMerge(t *testing.T) {
+	all := desks(t, 2, 2)
+	ann, bob := all[0], all[1]
+	ann[1].edit(func(tx *crdt.Tx) { tx.Members("tags").Add("old"); tx.Set("title", "plan") })
+	ann.merge(0, 1)
+	meet(all...)
+
+	bob[1].drop("b")
+	bob[1].edit(func(tx *crdt.Tx) {
+		tx.Members("tags").Remove("old")
+		tx.Members("tags").Add("new")
+		tx.Members("more").Add("new")
+		tx.Remove("title")
+	})
+	bob.merge(0, 1)
+	for _, word := range []string{"x", "y", "z"} {
+		ann[1].jot(word)
+	}
+	ann.merge(0, 1)
+	for range 2 {
+		bob[1].sealAfter(bob[1].Undo())
+	}
+
+	for range 2 { // both settle it at once
+		meet(all...)
+		ann.merge(0, 1)
+		bob.merge(0, 1)
+		ann[0].hasOnce("a", "b", "x", "y", "z")
+		if v := ann[0].View(); fmt.Sprint(v["tags"], v["more"], " ", v["title"]) != "[old] <nil> plan" {
+			t.Fatalf("the page has %v", v)
+		}
+	}
+}
+
+// The twin's new line has letters of the one that both have deleted.
+func TestALineInThePlaceOfADeletedOneIsWhole(t *testing.T) {
+	for _, deleter := range []int{0, 1} { // the merge sees the deletion, or is concurrent with it
+		all := desks(t, 2, 2)
+		ann := all[0]
+		ann[1].jot("buy:eggs")
+		ann.merge(0, 1)
+		meet(all...)
+		all[deleter][0].drop("buy:eggs")
+		ann[1].drop("buy:eggs")
+		ann[1].jot("buy:milk")
+		ann.merge(0, 1)
+		meet(all...)
+		if text := ann[0].lines(); text != "buy:milk\nb\na\n" {
+			t.Errorf("the page has %q", text)
+		}
 	}
 }
 

@@ -3,9 +3,10 @@
 //
 // Read absorb.go first. content.go reads the twin, and omit.go leaves out what another twin has brought too. base.go finds
 // the part that the page has, template.go the part that both began with, and tally.go does so for counters, with grow.go
-// for grow-only ones. sequence.go merges texts and lists, where passage.go finds them.
+// for grow-only ones. sequence.go merges texts and lists, where passage.go finds them. lost.go settles what lost merges
+// have left.
 //
-// Invariant: a merge removes from the page only zero values, and content that the twin has had and removed.
+// Invariant: a merge removes from the page only zero values, and content that the twin has had and removed, or that the page has twice.
 package absorb
 
 import (
@@ -33,6 +34,8 @@ type merging struct {
 	record    receipt.Record // of the page's merges of the twin
 	template  template       // of the page
 	base      base
+	unsettled unsettled
+	rivals    map[string]bool // see rivalMerges
 	conflicts [][]string
 }
 
@@ -46,6 +49,7 @@ func Into(tx *edit.Tx, twin *core.Doc) (conflicts [][]string, _ error) {
 		return nil, err
 	}
 	m := &merging{tx: tx, twin: twin, read: page.Reader(), record: receipt.Read(page.State.Root, page.ID, twin.ID.String())}
+	m.unsettled, m.rivals = m.findUnsettled(), m.rivalMerges()
 	if err := m.findBase(now); err != nil {
 		return nil, err
 	}
@@ -118,9 +122,14 @@ func isWrittenBy(o *state.Object, wanted func(n int) bool) bool {
 	return ok && r.Live() && !slices.ContainsFunc(r.Dots, func(d state.Dot) bool { return !wanted(d.Commit) })
 }
 
-// leftovers returns the registers and counters that merges have written, if the base may not know all of them.
+// leftovers returns the objects that merges have written, if the base may not know all of them.
 func (m *merging) leftovers() map[string]value {
 	found := make(map[string]value)
+	for key, edits := range m.unsettled.edits {
+		if path := edits[0].path; path[len(path)-1].Kind == commit.Set {
+			found[key] = value{path: path}
+		}
+	}
 	if !m.base.overwrites {
 		return found
 	}
@@ -154,6 +163,7 @@ func (m *merging) object(p *edit.Path, was, now value) {
 	case commit.Set:
 		m.setDifference(p, commit.OpRemove, was.elements, now.elements)
 		m.setDifference(p, commit.OpAdd, now.elements, was.elements)
+		m.settleSet(p, now.elements)
 	}
 }
 
@@ -175,6 +185,9 @@ func (m *merging) register(p *edit.Path, was, now string) {
 	own := m.own(p).data
 	if now == own {
 		return
+	}
+	if own == "" && m.unsettled.hasCleared(p) {
+		was = ""
 	}
 	isMerged := isWrittenBy(m.tx.Find(p), m.isMerge)
 	isOutdated := isMerged && m.base.overwrites

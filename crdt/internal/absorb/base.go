@@ -12,6 +12,7 @@ import (
 // base is the content of the twin that the page has, by merges or by its own template.
 type base struct {
 	content
+	version    []int            // of the twin, or nil if it was not read
 	defaults   map[string]value // the values that stem from the template, and that no merge has read yet
 	isUnknown  bool             // the twin has compacted it, and it is empty here
 	overwrites bool             // merges may have written registers that it lacks, and the twin's present ones are newer
@@ -31,15 +32,18 @@ func (m *merging) findBase(now content) error {
 	_, hasAll := h.Numbered(headsOf(h, m.record.Lost))
 	m.base.overwrites = hasAll && len(m.record.Lost) > 0
 
+	theirs, err := m.findTemplates()
+	if err != nil {
+		return err
+	}
 	if slices.ContainsFunc(last, isPresent) {
 		m.base.content = now
 		return nil
 	}
 
 	merged := h.Graph.Reduce(h.Known(headsOf(h, last)))
-	m.base.values = make(map[string]value)
+	m.base.values, m.base.version = make(map[string]value), merged
 	if len(merged) > 0 {
-		var err error
 		if m.base.content, err = m.contentAt(merged); err != nil {
 			return err
 		}
@@ -48,7 +52,7 @@ func (m *merging) findBase(now content) error {
 	} else {
 		m.base.isUnknown = h.Compacted() && m.sharesMigration(now)
 	}
-	return m.addTemplate(merged)
+	return m.addTemplate(theirs, merged)
 }
 
 // headsOf returns the heads of the versions that some receipts name, but for those that are compacted.
@@ -61,11 +65,16 @@ func headsOf(h *history.History, receipts []receipt.Receipt) (heads []commit.ID)
 	return heads
 }
 
-// contentAt reads a version of the twin as the last merge did.
+// contentAt reads a version of the twin as the last merge did. The merge of a twin that is passed on must not delete what
+// it newly omits: the other twin's merge does, and this one would hit the copy that stands.
 func (m *merging) contentAt(version []int) (content, error) {
 	past, err := m.twin.At(m.twin.History.Named(version))
 	if err != nil {
 		return content{}, err
 	}
-	return contentOf(past, m.record.Latest().Omitted)
+	omitted := m.record.Latest().Omitted
+	if m.isPassedOn() {
+		omitted = slices.Concat(omitted, omissions(m.tx.Doc(), m.twin))
+	}
+	return contentOf(past, omitted)
 }

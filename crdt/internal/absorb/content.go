@@ -30,6 +30,7 @@ type value struct {
 	marks    map[string]marks.Mark // of a text, by ID
 	elements []string              // of a list or set, encoded
 	total    state.Sum             // of a counter
+	omitted  []marks.Splice        // which lead from the twin's text to data
 }
 
 // contentOf reads a document without the insertions of some of its merges.

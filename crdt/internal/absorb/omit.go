@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/core"
+	"github.com/p2pnode/p2pnode/crdt/internal/edit"
 	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
@@ -49,6 +50,84 @@ func (v *value) omit(d *core.Doc, o *state.Object, merges []receipt.Key) error {
 		v.elements = kept
 	} else {
 		v.data, v.marks = strings.Join(kept, ""), byID(v.movedMarks(splices))
+		v.omitted = splices
 	}
 	return read.Err
+}
+
+// The twin's history no longer shows a merge that is compacted, and has never shown one into a further twin. The lines of
+// those can be told only by their content: the page has them a second time, from the merges that have won.
+
+// isPassedOn reports whether the page has content of the twin through another, in whose passage that lies.
+func (m *merging) isPassedOn() bool {
+	page := receipt.Key(m.tx.Doc().ID[:])
+	return slices.ContainsFunc(m.record.Standing, func(r receipt.Receipt) bool { return r.Page != page })
+}
+
+// rivalMerges returns the markers of the page's merges that have brought a third's text too, if the twin's cannot be omitted.
+func (m *merging) rivalMerges() map[string]bool {
+	page, read := m.tx.Doc(), m.twin.Reader()
+	records := receipt.All(page.State.Root, page.ID)
+	winners := make(map[string]bool)
+	for _, third := range records {
+		isUntraced := func(r receipt.Receipt) bool {
+			_, hasLost := third.Loser(third.Marker(r.Key))
+			return hasLost && (m.isPassedOn() || markerOf(m.twin, read, r.Commit) != third.Marker(r.Key))
+		}
+		if !slices.ContainsFunc(receipt.Read(m.twin.State.Root, m.twin.ID, third.Twin).Standing, isUntraced) {
+			continue
+		}
+		for _, r := range third.Standing {
+			twin, _, _ := receipt.ParseMarker(m.markerOf(r.Commit))
+			winners[twin] = twin != m.record.Twin
+		}
+	}
+	m.read.Fail(read.Err)
+
+	markers := make(map[string]bool)
+	for _, record := range records {
+		for _, r := range record.Standing {
+			if winners[record.Twin] {
+				markers[record.Marker(r.Key)] = true
+			}
+		}
+	}
+	return markers
+}
+
+// doubtfulMerges returns a test for the commits whose lines a twin without a base must not take for its own. Those of a
+// merge of another twin may stem from a third, and go once the receipts that this merge brings have won.
+func (m *merging) doubtfulMerges() func(n int) bool {
+	if !m.base.isUnknown || !receipt.HasAny(m.twin.State.Root) {
+		return func(int) bool { return false }
+	}
+	own := map[string]bool{m.record.Twin: true}
+	for _, r := range m.record.Standing {
+		twin, _, _ := receipt.ParseMarker(m.markerOf(r.Commit))
+		own[twin] = true
+	}
+	return func(n int) bool {
+		twin, _, isMerge := receipt.ParseMarker(m.markerOf(n))
+		return isMerge && !own[twin]
+	}
+}
+
+// dropRepeats deletes those lines of the passage that rival merges have brought too, unless they are blank or edited.
+func (m *merging) dropRepeats(p *edit.Path, l layout) {
+	spare := make(map[string]int)
+	for _, key := range l.lines(l.rivals).keys {
+		spare[key]++
+	}
+
+	w := &rewriter{tx: m.tx, path: p}
+	own := l.lines(l.copies.units)
+	for i, key := range own.keys {
+		at := l.copies.at[own.starts[i]:own.starts[i+1]]
+		isIntact := slices.Min(at) >= 0 && at[len(at)-1]-at[0] == len(at)-1
+		isBlank := l.isText && strings.TrimSpace(key) == ""
+		if spare[key] > 0 && isIntact && !isBlank {
+			spare[key]--
+			w.delete(at)
+		}
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 	"github.com/p2pnode/p2pnode/crdt/internal/richtext"
 	"github.com/p2pnode/p2pnode/crdt/internal/state"
+	"github.com/p2pnode/p2pnode/internal/base/diff"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
 )
 
@@ -18,7 +19,8 @@ import (
 // the twin's changes in that passage, among the page's own.
 
 func (m *merging) text(p *edit.Path, was, now value) {
-	if was.data == now.data && maps.EqualFunc(was.marks, now.marks, haveSameRange) {
+	isSame := was.data == now.data && maps.EqualFunc(was.marks, now.marks, haveSameRange)
+	if isSame && !m.mayBeOff(p) {
 		return
 	}
 	l := m.layoutOf(p, strings.Split(m.own(p).data, ""), true)
@@ -26,18 +28,42 @@ func (m *merging) text(p *edit.Path, was, now value) {
 
 	// An equal text counts once. But if the twin has absorbed another, the page's text may stem from that too, by a merge
 	// that is about to lose.
-	old := passage{wanted, l.kept}
-	if !slices.Equal(l.at(l.kept), wanted) || receipt.HasAny(m.twin.State.Root) {
+	old := l.kept
+	if !slices.Equal(l.kept.units, wanted) || receipt.HasAny(m.twin.State.Root) {
 		old = m.find(p, l, strings.Split(was.data, ""), wanted)
 	}
 
-	last := slices.Max(append([]int{missing}, old.at...))
-	isFollowed := len(l.kept) > 0 && l.kept[len(l.kept)-1] > last
+	isFollowed := l.kept.end() > old.end()
 	if isFollowed && old.endsLine() && !wanted.endsLine() {
 		wanted = append(wanted, "\n")
 	}
-	w := m.rewrite(p, l, old, wanted)
-	m.format(p, w.places, was.movedMarks(w.splices), now.marks)
+	old, gaps := l.withoutGaps(old, wanted)
+	hunks := l.changes(old.units, wanted, m.newUnits(p, now))
+	w := m.rewrite(p, l, old, wanted, hunks)
+	m.format(p, w.places, marks.Of(was.movedMarks(gaps)).Moved(w.splices...).All(), now)
+	if len(m.tx.Ops(p)) == 0 && isSame {
+		m.dropRepeats(p, l)
+	}
+}
+
+// mayBeOff reports whether a passage may need edits though the twin has not changed it.
+func (m *merging) mayBeOff(p *edit.Path) bool { return len(m.unsettled.at(p)) > 0 || len(m.rivals) > 0 }
+
+// newUnits reports for each unit of the twin's text whether its history says that the base lacks it. It may return none.
+func (m *merging) newUnits(p *edit.Path, now value) (isNew []bool) {
+	o := m.twin.State.Root.Descend(p.Names())
+	if now.data == "" || len(m.base.version) == 0 {
+		return nil
+	}
+	for _, run := range o.Sequence().Runs(&m.twin.History.Graph, m.twin.Rules, m.base.version, 0) {
+		if run.Is {
+			isNew = append(isNew, slices.Repeat([]bool{!run.Was}, run.N)...)
+		}
+	}
+	for _, s := range now.omitted {
+		isNew = slices.Delete(isNew, s.Pos, s.Pos+s.Old)
+	}
+	return isNew
 }
 
 func (u units) endsLine() bool { return len(u) == 0 || u[len(u)-1] == "\n" }
@@ -45,9 +71,14 @@ func (u units) endsLine() bool { return len(u) == 0 || u[len(u)-1] == "\n" }
 func haveSameRange(a, b marks.Mark) bool { return a.Start == b.Start && a.End == b.End }
 
 func (m *merging) list(p *edit.Path, was, now []string) {
-	if !slices.Equal(was, now) {
-		l := m.layoutOf(p, m.own(p).elements, false)
-		m.rewrite(p, l, m.find(p, l, was, now), now)
+	if slices.Equal(was, now) && !m.mayBeOff(p) {
+		return
+	}
+	l := m.layoutOf(p, m.own(p).elements, false)
+	old, _ := l.withoutGaps(m.find(p, l, was, now), now)
+	m.rewrite(p, l, old, now, l.diff(old.units, now))
+	if len(m.tx.Ops(p)) == 0 {
+		m.dropRepeats(p, l)
 	}
 }
 
@@ -62,10 +93,7 @@ func (m *merging) find(p *edit.Path, l layout, was, now units) passage {
 		return found
 	}
 
-	stays := make(map[string]bool)
-	for _, line := range l.lines(now).keys {
-		stays[line] = true
-	}
+	stays := l.lines(now).set()
 	found, isWhole := l.guessed(was, func(line string) bool { return stays[line] })
 	if !isWhole {
 		m.noteConflict(p)
@@ -87,15 +115,15 @@ type rewriter struct {
 	splices []marks.Splice
 }
 
-// rewrite gives a passage other content. The page's own units in it stay, and those that it has deleted stay away.
-func (m *merging) rewrite(p *edit.Path, l layout, old passage, now units) *rewriter {
+// rewrite gives a passage other content by some hunks. The page's own units in it stay, and those that it has deleted stay away.
+func (m *merging) rewrite(p *edit.Path, l layout, old passage, now units, hunks []diff.Hunk) *rewriter {
 	w := &rewriter{tx: m.tx, path: p}
 	if i := slices.IndexFunc(old.at, func(pos int) bool { return pos != missing }); i >= 0 {
 		w.gap = old.at[i]
 	}
 
 	done := 0
-	for _, h := range l.diff(old.units, now) {
+	for _, h := range hunks {
 		w.keep(old.at[done:h.Start])
 		inserted := now[h.ReplStart:h.ReplEnd]
 
@@ -146,19 +174,23 @@ func (w *rewriter) insert(content units) {
 	w.shift += len(content)
 }
 
+// markSuffix ends the IDs of the twin's marks in the page. Copies of one template have marks with the same IDs.
+func (m *merging) markSuffix() string { return hex.EncodeToString(m.twin.ID[:4]) }
+
 // format changes the marks of a passage, whose units have these places.
-func (m *merging) format(p *edit.Path, places []place, was []marks.Mark, now map[string]marks.Mark) {
-	suffix := hex.EncodeToString(m.twin.ID[:4]) // copies of one template have marks with the same IDs
+func (m *merging) format(p *edit.Path, places []place, was []marks.Mark, now value) {
+	suffix := m.markSuffix()
 	var writes []anchor.Write
-	changed := maps.Clone(now)
+	changed := maps.Clone(now.marks)
 	for _, old := range was {
-		switch mark, stays := now[old.ID]; {
+		switch mark, stays := now.marks[old.ID]; {
 		case !stays:
 			writes = append(writes, anchor.Clear(old.ID+suffix))
 		case haveSameRange(old, mark):
 			delete(changed, old.ID)
 		}
 	}
+	writes = append(writes, m.settleMarks(p, now, changed)...)
 
 	for _, id := range slices.Sorted(maps.Keys(changed)) {
 		mark := changed[id]

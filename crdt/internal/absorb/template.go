@@ -1,6 +1,7 @@
 package absorb
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -119,18 +120,24 @@ func (o opening) excuses(read *core.Reader, n int) bool {
 	return true
 }
 
-// addTemplate adds the twin's template to the base, as far as the page has it too. merged is the twin's version that
-// the base has so far.
-func (m *merging) addTemplate(merged []int) error {
+// findTemplates finds the page's template, and returns the twin's.
+func (m *merging) findTemplates() (template, error) {
 	page, read := m.tx.Doc(), m.twin.Reader()
 	m.template = templateOf(page, m.read, openingOf(m.twin, read), func(string) bool { return true })
 	theirs := templateOf(m.twin, read, openingOf(page, m.read), func(name string) bool { return m.template.names[name] || m.hasRun(name) })
 	m.template.isShared = theirs.head > 0
-	if read.Err != nil || theirs.head == 0 || m.twin.History.Graph.Contains(merged, theirs.head) {
-		return read.Err
+	return theirs, read.Err
+}
+
+// addTemplate adds the twin's template to the base, as far as the page has it too. merged is the twin's version that
+// the base has so far.
+func (m *merging) addTemplate(theirs template, merged []int) error {
+	if theirs.head == 0 || m.twin.History.Graph.Contains(merged, theirs.head) {
+		return nil
 	}
 
 	defaults, err := m.contentAt([]int{theirs.head})
+	m.base.version = append(slices.Clip(merged), theirs.head)
 	m.base.defaults = make(map[string]value)
 	for key, v := range defaults.values {
 		if m.hasDefault(v.path) {
