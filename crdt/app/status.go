@@ -105,7 +105,8 @@ type Status struct {
 	// Missing lists the attachments that this device does not have in full.
 	Missing []Blob
 
-	// Blockers lists the writers that compaction waits for. Each must sync, or lose its right to write.
+	// Blockers lists the writers that compaction waits for. Each must sync, or lose its right to write. After a removal
+	// it also lists the keepers that have not answered, which must return or be removed.
 	Blockers []Blocker `json:",omitempty"`
 	// CompactionDue is when the old history may be dropped. It is zero until all writers have agreed.
 	CompactionDue time.Time `json:",omitzero"`
@@ -117,7 +118,7 @@ type Status struct {
 // Blocker is a device that has not agreed to a compaction yet.
 type Blocker struct {
 	Device string
-	Member string // the ID of its [Member]
+	Member string // the ID of its [Member], or "" for a keeper
 	Name   string // of that member, or ""
 }
 
@@ -164,6 +165,9 @@ func (d *Doc[T]) readCompaction(ctx context.Context, status *Status) error {
 	}
 	c, err := d.doc.CompactionStatus(ctx)
 	status.CompactionDue, status.SizeWarning = c.Due, c.SizeWarning
+	for _, keeper := range c.Keepers {
+		status.Blockers = append(status.Blockers, Blocker{Device: keeper.String()})
+	}
 	if err != nil || len(c.Awaited) == 0 {
 		return err
 	}

@@ -38,7 +38,8 @@ type Compaction struct {
 //
 // In a private document any manager names a horizon, and the writers' replicas vote for it when they
 // sync. A later call drops the history, Options.HorizonWait after this node saw the last vote. A
-// keeper needs a connected member that has compacted.
+// keeper needs a connected member that has compacted. After a removal or demotion the manager first
+// syncs with each keeper, and names no horizon until all have answered.
 //
 // The document is locked for the duration of a full replay. The log is cut in one transaction
 // and the old entries are deleted in batches. Deletion continues after ctx ends, and resumes at
@@ -120,6 +121,9 @@ const (
 type CompactionStatus struct {
 	// Awaited are the writers whose votes a named horizon lacks, sorted.
 	Awaited []commit.Author
+	// Keepers are those that did not answer when this manager last tried to name a horizon after a removal or demotion,
+	// sorted. Each must return, or be removed.
+	Keepers []commit.Author
 	// Due is when the history before an agreed horizon may be dropped, or zero.
 	Due         time.Time
 	SizeWarning SizeWarning
@@ -133,7 +137,7 @@ func (d *Doc) CompactionStatus(ctx context.Context) (status CompactionStatus, er
 			return fmt.Errorf("read compaction of %s: %w", d.id, crdt.ErrVersion)
 		}
 		now, err := p.compaction.StatusOf(ctx, s)
-		status = CompactionStatus{Awaited: now.Awaited, Due: now.Due, SizeWarning: now.SizeWarning}
+		status = CompactionStatus{Awaited: now.Awaited, Keepers: now.Keepers, Due: now.Due, SizeWarning: now.SizeWarning}
 		return err
 	})
 	return status, err

@@ -126,6 +126,9 @@ func TestWorkspaceHistories(t *testing.T) {
 					s.noteAccepted()
 					s.live()
 				}
+				if s.keeper != nil {
+					s.revokeBehindKeeper()
+				}
 				s.heal()
 				promised += s.check()
 				s.checkLife()
@@ -211,7 +214,7 @@ func (s *story) step() {
 	case n < 57:
 		s.hostGuests(manager)
 	case n < 66:
-		s.compact(manager)
+		s.compactPage(manager, choose(s, s.pages...), manager, 1-manager)
 	case n < 75:
 		s.invite(manager, writer)
 	case n < 86:
@@ -327,9 +330,8 @@ func (s *story) hostGuests(who int) {
 	}
 }
 
-// compact gives a page enough commits for a horizon, and has the managers drop its history if all writers vote.
-func (s *story) compact(who int) {
-	page := choose(s, s.pages...)
+// compactPage gives a page enough commits for a horizon, and has some people drop its history if all writers vote.
+func (s *story) compactPage(who int, page commit.ID, droppers ...int) {
 	online := s.people[who].Online()
 	s.people[who].SetOnline(false) // one bundle is cheaper than a message for each commit
 	for i := range 12 {
@@ -339,7 +341,7 @@ func (s *story) compact(who int) {
 	}
 	s.people[who].SetOnline(online)
 
-	for i, p := range []int{who, who, 1 - who} {
+	for i, p := range append([]int{who}, droppers...) {
 		if d, err := s.people[p].Lookup(page); err == nil {
 			c, err := d.CompactNow(s.ctx)
 			s.done(err)
@@ -352,6 +354,29 @@ func (s *story) compact(who int) {
 			time.Sleep(15 * time.Second)
 		}
 	}
+}
+
+// revokeBehindKeeper has the keeper alone confirm a note. It is away while the author loses its role and the others compact.
+func (s *story) revokeBehindKeeper() {
+	s.heal()
+	page, writer := choose(s, s.pages...), choose(s, 2, 3)
+	s.log("only %d and the keeper are online", writer)
+	offline(s.people...)
+	s.people[writer].SetOnline(true)
+	s.writeIn(writer, page, 10)
+	time.Sleep(40 * time.Second)
+	s.noteAccepted()
+
+	s.log("the keeper is away")
+	offline(s.keeper, s.people[writer])
+	others := slices.DeleteFunc([]int{0, 1, 2, 3}, func(who int) bool { return who == writer })
+	for _, who := range others {
+		s.setOnline(who, true)
+	}
+	s.revoke(choose(s, 0, 1), writer)
+	time.Sleep(15 * time.Second)
+	s.compactPage(choose(s, 0, 1), page, others...)
+	s.keeper.SetOnline(true)
 }
 
 func (s *story) invite(by, target int) {

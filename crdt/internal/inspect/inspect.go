@@ -49,6 +49,9 @@ func Void(doc Doc) []commit.ID {
 // HasRepeats reports whether any commit since the last compaction repeats void edits.
 func HasRepeats(d Doc) bool { return len(d.inner().Rules.Ledger().Repeats()) > 0 }
 
+// KeepersToHear returns the keepers that may have edits to repeat before the next horizon, sorted.
+func KeepersToHear(d Doc) []commit.Author { return d.inner().Rules.KeepersToHear() }
+
 // LostRemovals returns the removals and demotions by some lost devices that a recovery has voided. Any member gets them.
 func LostRemovals(d Doc, isLost func(commit.Author) bool) []rules.LostRemoval {
 	return d.inner().Rules.LostMembers(rules.Loss{Of: isLost}).Removals

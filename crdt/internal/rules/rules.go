@@ -79,6 +79,8 @@ type Repeats interface {
 	// Departures returns the revocations without a cut by which a device has lost the right to write: the first ones since
 	// its last grant of that right.
 	Departures(commit.Author) []commit.ID
+	// KeepersToHear returns the keepers that were granted without knowledge of a revocation which follows the horizon, sorted.
+	KeepersToHear() []commit.Author
 	// LostEdits returns the edits that recoveries have voided, and that nobody has repeated.
 	LostEdits(of Loss, read Reading) ([]int, error)
 	// DraftRepeats returns the commits that repeat some void edits.

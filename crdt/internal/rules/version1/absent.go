@@ -23,6 +23,7 @@ func (r *Rules) DraftWraps() (*commit.Control, error) { return nil, nil }
 
 func (r *Rules) Roster() *authority.Roster                { return new(authority.Roster) }
 func (r *Rules) Devices() []authority.Member              { return nil }
+func (r *Rules) KeepersToHear() []commit.Author           { return nil }
 func (r *Rules) Person(commit.Author) commit.Person       { return commit.Person{} }
 func (r *Rules) RemovalProof(commit.Author) []block.Block { return nil }
 func (r *Rules) LostMembers(rules.Loss) rules.LostMembers { return rules.LostMembers{} }

@@ -38,7 +38,7 @@ func (p *Rules) Named() int {
 func (p *Rules) Settle(rules.Past) (map[commit.ID]bool, error) { return nil, nil }
 
 // Suggest returns a commit that all active writers have built on, so that their commits in transit do not break a
-// horizon there. It is in the newer half of the history, and follows the amendments and the epoch; or it is None.
+// horizon there. It is in the newer half of the history, and follows the amendments, the repeats and the epoch; or it is None.
 func (p *Rules) Suggest(epoch commit.Digest) int {
 	h := p.history
 	bound := h.Graph.Len() - 1
@@ -49,7 +49,7 @@ func (p *Rules) Suggest(epoch commit.Digest) int {
 		}
 	}
 
-	least := slices.Max(slices.Concat([]int{middle + 1}, p.latest, p.epochs[epoch]))
+	least := slices.Max(slices.Concat([]int{middle + 1}, p.Changes(), p.epochs[epoch]))
 	for _, s := range slices.Backward(h.Graph.CriticalSpans()) {
 		if at := min(s.End-1, bound); at >= max(s.First, least) {
 			return horizon.Unbridged(&h.Graph, at)

@@ -6,7 +6,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/authority"
 	"github.com/p2pnode/p2pnode/crdt/internal/history"
+	"github.com/p2pnode/p2pnode/crdt/internal/horizon"
 	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 )
 
@@ -109,9 +111,35 @@ func (p *Rules) judgeRepeat(z *ballot, r rules.Repeat) {
 }
 
 // yieldsTo reports whether a horizon is final for a repeat on some version. For a keeper's it never is: a keeper has no
-// vote, so the writers may have agreed while it was away with an edit that it had confirmed.
+// vote, and release 0.6.0 names a horizon while a keeper is away with an edit that it had confirmed.
 func (p *Rules) yieldsTo(z *ballot, author commit.Author, version []int) bool {
 	return p.roleAt(author, version) >= commit.Write && z.AgreedIn(&p.history.Graph, version)
+}
+
+func (p *Rules) KeepersToHear() []commit.Author {
+	var settled, recent authority.Set
+	if floor := p.Floor(); floor != horizon.None {
+		settled = p.amendmentsIn([]int{floor})
+	}
+	for i := range p.roster.Len() {
+		if p.roster.Entry(i).Revocation != nil && !settled.Has(i) {
+			recent = recent.With(i)
+		}
+	}
+
+	keepers := make(map[commit.Author]commit.Role)
+	for i := range p.roster.Len() {
+		e := p.roster.Entry(i)
+		if e.Past().Covers(recent) {
+			continue
+		}
+		for _, g := range e.Grants {
+			if m, _ := p.now().Member(g.Card.Device); m.Keeper {
+				keepers[g.Card.Device] = m.Role
+			}
+		}
+	}
+	return rules.SortedAuthors(keepers)
 }
 
 // Unrepeated is voidIn for the view of a version, without the commits that this version repeats.

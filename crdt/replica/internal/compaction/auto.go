@@ -2,6 +2,7 @@ package compaction
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -28,6 +29,8 @@ const (
 	// writer can cancel a horizon.
 	attemptsMax = 30
 )
+
+var errKeeper = errors.New("a keeper has not answered since a removal or demotion")
 
 // Docs lists the documents that Run may compact.
 type Docs interface {
@@ -104,7 +107,11 @@ func (c *compactor) attempt(ctx context.Context, recent attempts, d *Doc, step f
 	if ctx.Err() != nil || d.stored.Forgotten() {
 		return
 	}
-	recent[d.id] = wallClock().Add(c.o.Wait / attemptsMax)
+	rest := c.o.Wait / attemptsMax
+	if errors.Is(err, errKeeper) { // the attempt has replayed nothing
+		rest = min(rest, duePeriod)
+	}
+	recent[d.id] = wallClock().Add(rest)
 	if err != nil {
 		d.set.Log.Info("compact document automatically", "doc", d.id, "err", err)
 	}
@@ -145,15 +152,23 @@ func (d *Doc) nameHorizon(ctx context.Context) error {
 	if err == nil {
 		err = d.stored.CheckRemoved()
 	}
+	if err == nil {
+		err = d.hearKeepers(ctx)
+	}
 	if err != nil {
 		return err
 	}
 
+	awaitsKeeper := false
 	_, err = d.writeAndPickHorizon(ctx, func(c *stored.Change) error {
 		if !d.needsHorizon(c.State) || d.horizon.gauge.read(c.State) == Full {
 			return nil
 		}
-		return voteAndName(c)
+		awaitsKeeper = len(d.horizon.hearings.unheard(c.State.Core)) > 0
+		return d.voteAndName(c)
 	}, false)
+	if err == nil && awaitsKeeper {
+		return errKeeper
+	}
 	return err
 }

@@ -1,5 +1,5 @@
 // Package compaction decides when a stored document names a horizon, agrees to one, and drops the history before it.
-// private.go has the steps of version 2, auto.go their schedule, and public.go those of version 1.
+// private.go has the steps of version 2, auto.go their schedule, keepers.go their wait after a removal, and public.go those of version 1.
 //
 // Invariant: a private document keeps its history for Options.Wait after a horizon has taken effect, unless a caller
 // waives that.

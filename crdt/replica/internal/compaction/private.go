@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/crdt/internal/rules"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
@@ -44,7 +45,7 @@ type Doc struct {
 // New returns the compaction of a document. isKeeper reports whether this device stores it as its keeper.
 func New(o Options, d *membersync.Doc, isKeeper func() bool) *Doc {
 	doc := d.Stored()
-	return &Doc{o: o, id: doc.ID(), stored: doc, set: doc.Set(), members: d, isKeeper: isKeeper}
+	return &Doc{o: o, id: doc.ID(), stored: doc, set: doc.Set(), members: d, isKeeper: isKeeper, horizon: horizonWatch{hearings: make(hearings)}}
 }
 
 // horizonWatch is a private document's progress towards compaction. The document's mu guards it.
@@ -54,6 +55,7 @@ type horizonWatch struct {
 	asked       time.Time     // when a keeper last asked for a base
 	firstEnd    uint64        // the end of the log when this process first saw it
 	gauge       gauge
+	hearings    hearings
 }
 
 // isDue reports whether the wait for a horizon has ended.
@@ -63,7 +65,10 @@ func (d *Doc) isDue(h store.Horizon) bool {
 
 // Compact votes, drops the history that is due, and names the next horizon.
 func (d *Doc) Compact(ctx context.Context, now bool) (Result, error) {
-	return d.compactAfter(ctx, voteAndName, now)
+	if err := d.hearKeepers(ctx); err != nil {
+		return Result{}, err
+	}
+	return d.compactAfter(ctx, d.voteAndName, now)
 }
 
 // compactAfter writes op, and drops the history that is due.
@@ -125,6 +130,9 @@ func (d *Doc) explainWait(core *crdt.Doc, c Result, keyless bool) (string, error
 	case core.Recent() < horizonMin:
 		return fmt.Sprintf("the history is too short: a horizon needs %d new commits, and there are %d", horizonMin, core.Recent()), nil
 	}
+	if keepers := d.horizon.hearings.unheard(core); len(keepers) > 0 && rules.Manages(core.Role(d.set.Author)) {
+		return explainKeepers(keepers), nil
+	}
 	return "only a manager can name a horizon: one must compact the document first", nil
 }
 
@@ -139,13 +147,13 @@ func vote(c *stored.Change) error {
 	return cmp.Or(c.MergeHeads(), c.Repeat(c.State.Core.Agree))
 }
 
-// voteAndName also names a horizon, if none is pending and this author may.
-func voteAndName(c *stored.Change) error {
+// voteAndName also names a horizon, if none is pending, the keepers are heard, and this author may.
+func (d *Doc) voteAndName(c *stored.Change) error {
 	core := c.State.Core
 	if err := vote(c); err != nil {
 		return err
 	}
-	if _, _, pending := core.Pending(); pending || core.Recent() < horizonMin {
+	if _, _, pending := core.Pending(); pending || core.Recent() < horizonMin || len(d.horizon.hearings.unheard(core)) > 0 {
 		return nil
 	}
 	err := retire(c)

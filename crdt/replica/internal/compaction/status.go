@@ -29,6 +29,7 @@ const (
 // replica.CompactionStatus documents it.
 type Status struct {
 	Awaited     []commit.Author
+	Keepers     []commit.Author
 	Due         time.Time
 	SizeWarning SizeWarning
 }
@@ -72,7 +73,7 @@ func (g *gauge) read(s *stored.State) SizeWarning {
 
 // StatusOf says what the compaction of a loaded document waits for.
 func (d *Doc) StatusOf(ctx context.Context, s *stored.State) (Status, error) {
-	status := Status{SizeWarning: d.horizon.gauge.read(s)}
+	status := Status{Keepers: d.horizon.hearings.silent(s.Core), SizeWarning: d.horizon.gauge.read(s)}
 	_, status.Awaited, _ = s.Core.Pending()
 	next, err := d.set.Store.Horizon(ctx, d.id)
 	if hasHistory(s.Core, next.At) {

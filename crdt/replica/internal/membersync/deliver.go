@@ -126,8 +126,7 @@ func (d *Doc) deliverTo(ctx context.Context, to peer.ID, heads []commit.ID) erro
 	if err != nil || role < commit.Write {
 		return err
 	}
-	err = retry.Do(ctx, stream.IdleTimeout, station.IsBusy, func() error { _, err := d.carrier.Pull(ctx, to); return err })
-	if err != nil { // the member has the commits all the same
+	if err := d.pull(ctx, to); err != nil { // the member has the commits all the same
 		d.set.Log.Debug("pull after a delivery", "doc", d.id, "peer", to, "err", err)
 	}
 	return nil

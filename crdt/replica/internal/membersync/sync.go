@@ -70,7 +70,7 @@ func (d *Doc) syncReachable(ctx context.Context) error {
 }
 
 func (d *Doc) syncWith(ctx context.Context, p peer.ID) error {
-	if err := retry.Do(ctx, stream.IdleTimeout, station.IsBusy, func() error { _, err := d.carrier.Pull(ctx, p); return err }); err != nil {
+	if err := d.pull(ctx, p); err != nil {
 		return err
 	}
 	heads, err := d.stored.Heads(ctx)
@@ -78,6 +78,28 @@ func (d *Doc) syncWith(ctx context.Context, p peer.ID) error {
 		return err
 	}
 	return d.push(ctx, p, heads)
+}
+
+// Hear returns nil once a member has this device's commits, and this device has all that the member has made in answer.
+func (d *Doc) Hear(ctx context.Context, member commit.Author) error {
+	if !d.station.Online() {
+		return netswitch.ErrOffline
+	}
+	p := roster.Peer(member)
+	return d.stored.WhileOpen(ctx, func(ctx context.Context) error {
+		if err := d.mesh.Mesh().Search(ctx, member, peer.AddrInfo{ID: p}); err != nil {
+			return err
+		}
+		if err := d.syncWith(ctx, p); err != nil {
+			return err
+		}
+		return d.pull(ctx, p)
+	})
+}
+
+// pull pulls from a member, and waits while that is busy.
+func (d *Doc) pull(ctx context.Context, from peer.ID) error {
+	return retry.Do(ctx, stream.IdleTimeout, station.IsBusy, func() error { _, err := d.carrier.Pull(ctx, from); return err })
 }
 
 // SyncBriefly syncs with the members that answer in time, and reports whether Sync has succeeded. The caller goes on
