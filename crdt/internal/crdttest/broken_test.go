@@ -45,6 +45,14 @@ var mistakes = []broken.Bug{{
 	Doc:   "what a removed writer has done has an effect if it comes after the removal",
 	Edits: []broken.Edit{{File: "crdt/internal/core/apply.go", Anchor: "d.apply(n, unseen, d.IsVoid(n), ops)", With: "d.apply(n, unseen, false, ops)"}},
 }, {
+	Name:  "repeat-unbounded",
+	Doc:   "a repeat covers commits below its generation",
+	Edits: []broken.Edit{{File: "crdt/internal/rules/ledger.go", Anchor: "return h.Gens[n] >= r.From && ", With: "return "}},
+}, {
+	Name:  "cut-ignored",
+	Doc:   "a repeat holds against a cut",
+	Edits: []broken.Edit{{File: "crdt/internal/rules/ledger.go", Anchor: "slices.ContainsFunc(covers, has) && !s.IsCut(n)", With: "slices.ContainsFunc(covers, has)"}},
+}, {
 	Name:  "role-of-now",
 	Doc:   "whether somebody may write is asked of the newest version, not of the one that they saw",
 	Edits: []broken.Edit{{File: "crdt/internal/rules/version1/roles.go", Anchor: "return r.roleAt(c.Author, parents)", With: "return r.roleAt(c.Author, r.history.Graph.Heads())"}},

@@ -5,9 +5,10 @@
 //
 // Replicas edit and exchange commits over a network that delays,
 // duplicates, reorders, drops and partitions. They restart from blocks or snapshots, and
-// compact. Writers undo, are removed and return; some fork their history, and Byzantine
-// members, up to half as many as the honest ones, send invalid commits. After the network
-// heals, all replicas must have the same state, log and snapshot, and unchanged past versions.
+// compact. Writers undo, are removed and return; the others repeat their late edits, and managers
+// cut those. Some writers fork their history, and Byzantine members, up to half as many as the
+// honest ones, send invalid commits. After the network heals,
+// all replicas must have the same state, log and snapshot, and unchanged past versions.
 // The state must match a reference model that computes it from all commits.
 //
 // The package's tests play such schedules on private documents too, with keepers, recoveries, restored backups,

@@ -27,7 +27,7 @@ type node struct {
 	id      commit.ID
 	parents []*node
 	before  map[*node]bool // ancestors
-	void    map[*node]bool // the ancestors whose authors were removed concurrently
+	void    map[*node]bool // the ancestors that have no effect
 	role    commit.Role    // of the author, as of the ancestors
 	ops     []op
 }
@@ -74,7 +74,7 @@ func (m *model) add(b block.Block) error {
 	}
 	n.void, n.role = m.void(n.before), commit.Manage
 	if gen > 0 {
-		n.role = m.role(c.Author, n.before, n.void)
+		n.role = m.role(c.Author, n.before)
 	}
 	if n.role < commit.Write {
 		return fmt.Errorf("commit %s is by an author without the write role", id)
@@ -142,7 +142,8 @@ func (m *model) grants(version map[*node]bool) []grant {
 }
 
 // role returns an author's role in a version.
-func (m *model) role(a commit.Author, version, void map[*node]bool) commit.Role {
+func (m *model) role(a commit.Author, version map[*node]bool) commit.Role {
+	void := m.revoked(version) // a repeat restores no grant
 	var mine []grant
 	for _, g := range m.grants(version) {
 		if g.to == a && (g.role < commit.Write || !void[g.node]) {
@@ -158,8 +159,41 @@ func (m *model) role(a commit.Author, version, void map[*node]bool) commit.Role 
 	return role
 }
 
-// void returns the commits of a version whose authors were removed concurrently.
+// void returns the commits of a version that have no effect: they are revoked, and not repeated or else cut.
 func (m *model) void(version map[*node]bool) map[*node]bool {
+	revoked := m.revoked(version)
+	var verdicts []op
+	for n := range version {
+		isVerdict := func(o op) bool {
+			return o.Code == commit.OpRepeat || (o.Code == commit.OpCut && n.role == commit.Manage)
+		}
+		if i := slices.IndexFunc(n.ops, isVerdict); i >= 0 && !revoked[n] {
+			verdicts = append(verdicts, n.ops[i])
+		}
+	}
+
+	void := make(map[*node]bool)
+	for n := range revoked {
+		repeats := func(o op) bool { last := m.byID[commit.ID(o.Data)]; return version[last] && o.repeats(last, n) }
+		if !slices.ContainsFunc(verdicts, repeats) || slices.ContainsFunc(verdicts, n.isCutBy) {
+			void[n] = true
+		}
+	}
+	return void
+}
+
+// repeats reports whether o is a repeat that covers commit n, given the commit that it names.
+func (o op) repeats(last, n *node) bool {
+	isNamed := n.Author == last.Author && (n == last || last.before[n])
+	return o.Code == commit.OpRepeat && isNamed && n.Author != o.node.Author && n.Gen >= uint64(o.Count)
+}
+
+func (n *node) isCutBy(o op) bool {
+	return o.Code == commit.OpCut && n.Author == commit.Author(o.Data) && n.Gen >= uint64(o.Count) && !n.before[o.node]
+}
+
+// revoked returns the commits of a version whose authors were removed concurrently.
+func (m *model) revoked(version map[*node]bool) map[*node]bool {
 	void := make(map[*node]bool)
 	for _, n := range m.commits {
 		if !version[n] {

@@ -2,6 +2,7 @@ package crdttest
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -114,7 +115,7 @@ func (n *network) step() error {
 			l.lie(n, r)
 		}
 	case 10:
-		err = n.grant(r)
+		err = cmp.Or(n.grant(r), n.remove(r))
 	case 11:
 		if n.rng.IntN(4) == 0 {
 			err = n.check(r)
@@ -291,7 +292,7 @@ func (n *network) deliver(now int) error {
 	n.messages = rest
 	n.rng.Shuffle(len(due), func(i, k int) { due[i], due[k] = due[k], due[i] })
 	for _, m := range due {
-		if _, err := m.to.take(m); err != nil {
+		if err := n.hear(m); err != nil {
 			return err
 		}
 	}

@@ -114,6 +114,9 @@ func (l *liar) lie(n *network, r *replica) {
 	if l.rng.IntN(3) == 0 {
 		l.revert(r, c, heads)
 	}
+	if l.rng.IntN(4) == 0 {
+		l.judge(r, c)
+	}
 	c.Extended = l.rng.IntN(8) > 0
 	if l.rng.IntN(6) == 0 {
 		c.Gen += l.rng.Uint64N(1 << 39)
@@ -182,9 +185,12 @@ func (l *liar) forge(r *replica, c *commit.Commit, heads []crdt.Head) []block.Bl
 	return []block.Block{b}
 }
 
-// ops are operations at positions that may not be there, and reverts of any targets.
-func (l *liar) ops(targets []commit.ID) []byte {
+// ops are the first ones, operations at positions that may not be there, and reverts of any targets.
+func (l *liar) ops(targets []commit.ID, first ...commit.Op) []byte {
 	var w commit.Writer
+	for _, o := range first {
+		w.Add(o)
+	}
 	for _, id := range targets {
 		w.Add(commit.Op{Code: commit.OpUndo, Object: -1, Data: id[:]})
 	}
