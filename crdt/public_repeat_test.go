@@ -71,6 +71,17 @@ func TestPublicRepeatRestoresNoGrant(t *testing.T) {
 	}
 }
 
+func TestPublicGrantAloneIsNoLateWork(t *testing.T) {
+	ann, bob, cem, dave := lateInPublic(t)
+	must.Succeed(t, bob.edit(func(tx *crdt.Tx) { tx.Grant(dave.card.Device, commit.Write) }))
+	cem.hear(bob)
+	cem.hear(ann)
+	ann.hear(cem)
+	if late := ann.LateWork(); len(late) > 0 {
+		t.Errorf("the late work is %+v", late)
+	}
+}
+
 func TestPublicCutDiscardsLateWork(t *testing.T) {
 	for _, cutsFirst := range []bool{false, true} {
 		ann, bob, cem, _ := lateInPublic(t, "a", "b")

@@ -130,7 +130,9 @@ func (r *Rules) Departures(a commit.Author) []commit.ID {
 // complete a horizon that excludes it.
 func (r *Rules) DraftRepeats(edits []int, read rules.Reading) (drafts []*commit.Control, _ error) {
 	h := r.history
-	var changing []int // a grant or a merge alone is not worth a commit that older releases refuse
+
+	// A repeat restores no grant. For a commit without edits it would only report late work where there is none.
+	var changing []int
 	for _, n := range edits {
 		ops, err := read(n)
 		if err != nil {
