@@ -203,12 +203,8 @@ func (s *server) docGrant(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.Private() {
-		id, err := d.SetRole(ctx, author, role)
-		return Edited{Commit: commitName(id)}, err
-	}
-	id, err := d.Update(ctx, func(tx *crdt.Tx) error { tx.Grant(author, role); return nil })
-	return Edited{Commit: id.String()}, err
+	id, err := d.SetRole(ctx, author, role)
+	return Edited{Commit: commitName(id)}, err
 }
 
 func (s *server) docInvite(ctx context.Context, r *request) (any, error) {

@@ -60,7 +60,12 @@ func (d *Doc) inviteWith(ctx context.Context, device commit.Author, f func(*memb
 //
 // A demotion ends the old grants and makes new ones in one commit, and so needs a higher role than the person's. The
 // person's work stays, as after Remove. SetRole returns the zero ID if nothing had to change.
+//
+// In a public document it is [crdt.Tx.Grant], but fetches a writer's work as Remove does before it takes that role.
 func (d *Doc) SetRole(ctx context.Context, who commit.Author, role commit.Role) (commit.ID, error) {
+	if p, ok := d.version.(*publicDoc); ok {
+		return p.setRole(ctx, who, role)
+	}
 	if role == commit.None {
 		removal, err := d.Remove(ctx, who, RemoveOptions{})
 		return removal.Commit, err

@@ -221,7 +221,7 @@ func TestSetRole(t *testing.T) {
 		hasRoles(l.t, a, commit.Owner, commit.Manage, commit.Owner)
 		refuses(l.t, "demote an owner", failure(a.SetRole(l.ctx, authorOf(3), commit.Read)), crdt.ErrRole)
 		refuses(l.t, "grant recovery", failure(a.SetRole(l.ctx, authorOf(3), commit.Recovery)), commit.ErrMalformed)
-		refuses(l.t, "version 1", failure(ann.create("").SetRole(l.ctx, authorOf(3), commit.Read)), crdt.ErrVersion)
+		refuses(l.t, "an owner in version 1", failure(ann.create("").SetRole(l.ctx, authorOf(3), commit.Owner)), commit.ErrMalformed)
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/callback"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/carrier"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/departure"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/held"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
@@ -176,6 +177,16 @@ func (d *publicDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
 	if len(c.Own) > 0 {
 		d.topic.Publish(c.Own, heads)
 	}
+}
+
+// setRole implements Doc.SetRole.
+func (d *publicDoc) setRole(ctx context.Context, who commit.Author, role commit.Role) (commit.ID, error) {
+	if role < commit.Write {
+		if err := d.prepareDeparture(ctx, departure.Plan{Who: who}); err != nil {
+			return commit.ID{}, err
+		}
+	}
+	return d.stored.Update(ctx, func(tx *crdt.Tx) error { tx.Grant(who, role); return nil })
 }
 
 // remove implements Doc.Remove.

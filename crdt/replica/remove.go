@@ -51,17 +51,17 @@ type Removal struct {
 // Remove cancels this node's open tickets, as does every manager that receives the removal. Repeating it with a cut
 // discards work afterwards. With a cut in the index of a workspace, it is [Workspace.Remove].
 //
-// In a public document, Remove takes an author's role and fetches nothing. A cut there discards only late work, and the
-// error is [crdt.ErrVersion] if it leaves out any other edit.
+// In a public document, Remove takes an author's role, and also fetches from connected peers without one. A cut there
+// discards only late work, and the error is [crdt.ErrVersion] if it leaves out any other edit.
 func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (Removal, error) {
-	if p, ok := d.version.(*publicDoc); ok {
-		return p.remove(ctx, who, o.Cut)
-	}
 	if len(o.Cut) > 0 && d.stored.Touch(ctx) == nil && d.IsWorkspace() {
 		return d.cutWorkspace(ctx, who, o)
 	}
 	if err := d.prepareDeparture(ctx, departure.Plan{Who: who, OneDevice: o.Device, Cut: o.Cut}); err != nil {
 		return Removal{}, err
+	}
+	if p, ok := d.version.(*publicDoc); ok {
+		return p.remove(ctx, who, o.Cut)
 	}
 	return d.remove(ctx, who, o)
 }
@@ -70,8 +70,13 @@ func (d *Doc) Remove(ctx context.Context, who commit.Author, o RemoveOptions) (R
 func (d *Doc) prepareDeparture(ctx context.Context, x departure.Plan) error {
 	err := d.stored.WhileOpen(ctx, func(ctx context.Context) error {
 		p, ok := d.asPrivate()
+		public, isPublic := d.version.(*publicDoc)
 		switch {
-		case !ok || d.place.FindWorkspace(ctx) != nil: // the revocation is refused
+		case isPublic && len(x.Cut) == 0:
+			return public.fetchWork(ctx, x.Who)
+		case !ok: // a cut discards what this node lacks
+			return nil
+		case d.place.FindWorkspace(ctx) != nil: // the revocation is refused
 			return nil
 		case len(x.Cut) > 0:
 			return d.replica.departures.PrepareCut(ctx, p.place, x)

@@ -24,7 +24,7 @@ import (
 func (d *publicDoc) invite(ctx context.Context, author commit.Author, role commit.Role) (Ticket, error) {
 	t, err := d.ticket(nil) // before the grant, so that an error means that no role was granted
 	if err == nil {
-		_, err = d.stored.Update(ctx, func(tx *crdt.Tx) error { tx.Grant(author, role); return nil })
+		_, err = d.setRole(ctx, author, role)
 	}
 	if err != nil {
 		return Ticket{}, err

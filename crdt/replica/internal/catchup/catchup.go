@@ -1,6 +1,6 @@
 // Package catchup fetches the versions of documents that online members report. A removal or demotion needs those of the
 // readers and of the leaving devices first, since neither will repeat the edits that it voids. The package decides whom to
-// wait for, and for how long. Package spaces does the asking and pulling, as a [Member].
+// wait for, and for how long. A [Member] does the asking and pulling.
 //
 // Each member reports once, and one whole pull covers a reported version. So later edits prolong nothing.
 //
@@ -35,9 +35,6 @@ const (
 	// pullsMax leaves a slot for a document that the user opens.
 	pullsMax = syncer.PullsMax - 1
 )
-
-// ErrFinal marks the error of a pull that is not worth repeating.
-var ErrFinal = errors.New("a retry cannot help")
 
 // Member is another device that has some of the documents. It is safe for concurrent use once Ask has returned.
 type Member interface {

@@ -130,9 +130,14 @@ func (p *Preparer) fetchDocs(ctx context.Context, c *spaces.CatchUp, root *space
 		missed = append(missed, spaces.WorkspaceDoc{ID: root.ID()})
 	}
 	for _, d := range missed {
-		p.Set.Log.Warn("a removal or demotion goes on without the version of a reader, a keeper or the member", "doc", d.ID)
+		p.WarnMissed(d.ID)
 	}
 	return err
+}
+
+// WarnMissed logs that an online device's version of a document has not arrived.
+func (p *Preparer) WarnMissed(doc commit.ID) {
+	p.Set.Log.Warn("a removal or demotion goes on without the version of a reader, a keeper or the member", "doc", doc)
 }
 
 // PrepareCut waits for no commits, since a cut discards all that this node lacks on purpose.

@@ -9,12 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/membersync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
@@ -184,7 +182,7 @@ func (m *reporter) Ask(ctx context.Context) (online bool) {
 	case err == nil, station.IsBusy(err), ctx.Err() != nil:
 		return true
 	case m.isConnected():
-		return !isRefusal(err)
+		return !catchup.IsRefusal(err)
 	case m.of.depth < AbsentToo:
 		return false
 	}
@@ -196,17 +194,14 @@ func (m *reporter) Ask(ctx context.Context) (online bool) {
 	return m.isConnected() || m.relayed || time.Since(began) >= redial.QuietTime
 }
 
-// isRefusal reports whether a connected node has refused a stream, as it does once it has turned its sync off.
-func isRefusal(err error) bool { return errors.Is(err, network.ErrReset) || redial.Unsupported(err) }
-
 // hasGoneOffline reports whether the member has turned its sync off since its report. A pull is also reset for other
 // reasons, so only the refusal of another report shows that.
 func (m *reporter) hasGoneOffline(ctx context.Context, failure error) bool {
-	if !isRefusal(failure) || !m.isConnected() {
+	if !catchup.IsRefusal(failure) || !m.isConnected() {
 		return false
 	}
 	_, err := m.of.spaces.mesh.RequestReport(ctx, m.device)
-	return isRefusal(err) && m.isConnected()
+	return catchup.IsRefusal(err) && m.isConnected()
 }
 
 func (m *reporter) Differs(doc commit.ID) (version wire.Digest, differs bool) {
@@ -240,11 +235,10 @@ func (m *reporter) Pull(ctx context.Context, doc commit.ID) (moved bool, err err
 
 	version, _ := m.of.spaces.mesh.Reported(m.report, doc)
 	hasNone := station.IsDenied(err) && version == wire.Digest{}
-	final := []error{netswitch.ErrOffline, store.ErrDamaged, ErrStaleBase, crdt.ErrInvalid, wire.ErrMalformed, wire.ErrLimit}
 	switch {
 	case hasNone, errors.Is(err, ErrForeign):
 		return moved, nil
-	case station.IsDenied(err), slices.ContainsFunc(final, func(e error) bool { return errors.Is(err, e) }), m.hasGoneOffline(ctx, err):
+	case station.IsDenied(err), catchup.IsFinal(err), errors.Is(err, ErrStaleBase), m.hasGoneOffline(ctx, err):
 		return moved, fmt.Errorf("%w: %w", catchup.ErrFinal, err)
 	}
 	return moved, err
