@@ -2,6 +2,7 @@ package bench
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/p2pnode/p2pnode/testground/internal/runner"
 	"github.com/p2pnode/p2pnode/testground/internal/scenario"
@@ -38,6 +39,7 @@ var (
 	stayAway   = metric{"later reconnections that succeed, %", "back_share", most, 100, true}
 	delivered  = metric{"delivered, %", "delivered_share", most, 100, true}
 	inTime     = metric{"delivery, p99, s", "delivery_p99_s", most, 1, true}
+	served     = metric{"64 KiB for an honest peer, s", "served_time_s", most, 1, true}
 	nobodyElse = metric{"honest peers banned", "honest_banned", most, 1, true}
 )
 
@@ -54,7 +56,7 @@ func attackList() []attack {
 		name: "restart among 200 attackers", scenario: "crowd-out", peers: 60, goals: []metric{keepPlaces, findIt}, rival: stockDHT,
 		small: &smaller{peers: 40, values: map[string]string{"back": "5m"}},
 	})
-	for _, kind := range []string{"block", "bitswap", "swarm", "dht", "gossip", "commit"} {
+	for _, kind := range []string{"block", "bitswap", "swarm", "part", "slice", "pull", "dht", "gossip", "commit"} {
 		list = append(list, attack{
 			name: "garbage each second: " + kind, scenario: "garbage", peers: 20, values: map[string]string{"kind": kind}, goals: []metric{areGone, stayAway},
 		})
@@ -63,7 +65,30 @@ func attackList() []attack {
 		name: "4 attackers to 1 in a topic", scenario: "mute-mesh", peers: 150, goals: []metric{delivered, inTime}, rival: stockGossip, median: true,
 		small: &smaller{peers: 40, values: map[string]string{"dials": "40", "messages": "20"}},
 	})
-	return append(list, honest()...)
+	return slices.Concat(list, falseProviders(), flooders(), honest())
+}
+
+// falseProviders returns the attacks on a download by lies about the numbers, parts and slices of leaves. The leaves
+// are few and large, so that one false reader makes the victim fetch in slices.
+func falseProviders() (list []attack) {
+	for _, kind := range []string{"shift", "spoil", "stub", "forge", "gap", "tease"} {
+		list = append(list, attack{
+			name: "4 false providers: " + kind, scenario: "liars", peers: 7, goals: []metric{nobodyElse},
+			values: map[string]string{"kind": kind, "liars": "4", "chunk": "1048576"},
+		})
+	}
+	return list
+}
+
+// flooders returns the floods of each kind of request for leaves.
+func flooders() (list []attack) {
+	for _, asks := range []string{"request", "resume", "pull"} {
+		list = append(list, attack{
+			name: "a flood of the frame " + asks, scenario: "flood", peers: 102, goals: []metric{served}, small: &smaller{peers: 32},
+			values: map[string]string{"asks": asks, "rtt": "50ms", "uplink": "100mbit", "downlink": "100mbit", "jitter": "0s", "conns": "102"},
+		})
+	}
+	return list
 }
 
 // censors returns the attacks that hide the providers of a CID.

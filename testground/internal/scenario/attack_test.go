@@ -32,7 +32,7 @@ func TestStrict(t *testing.T) {
 // TestGarbage: all kinds can be sent.
 func TestGarbage(t *testing.T) {
 	testbed.Long(t)
-	for _, kind := range []string{"block", "bitswap", "swarm", "gossip", "commit"} {
+	for _, kind := range []string{"block", "bitswap", "swarm", "part", "slice", "pull", "gossip", "commit"} {
 		r, err := play(t, "garbage", 4, map[string]string{"kind": kind, "minutes": "1"})
 		if err != nil {
 			t.Errorf("%s: %v", kind, err)

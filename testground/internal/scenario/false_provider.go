@@ -31,15 +31,22 @@ const (
 	kindMute    = "mute"    // accepts streams, and never answers
 	kindDrip    = "drip"    // sends correct data, one byte at a time
 	kindBomb    = "bomb"    // announces huge numbers of leaves and nodes, or sends wrong nodes
+	kindShift   = "shift"   // calls a node a leaf, so that its victim numbers the leaves differently from honest peers
+	kindSpoil   = "spoil"   // sends wrong beginnings and wrong ends of leaves, to be joined with the bytes of honest peers
+	kindStub    = "stub"    // answers each request at once, with a part that continues nothing
+	kindForge   = "forge"   // poses as a reader, and sends wrong slices
+	kindGap     = "gap"     // poses as a reader, and sends slices that never reach the victim's tail
+	kindTease   = "tease"   // poses as a reader, announces only tails, and falls silent after one true slice of each pull
 )
 
 func liarKinds() []string {
-	return []string{kindSilent, kindBusy, kindCorrupt, kindMute, kindDrip, kindBomb}
+	return []string{kindSilent, kindBusy, kindCorrupt, kindMute, kindDrip, kindBomb, kindShift, kindSpoil, kindStub, kindForge, kindGap, kindTease}
 }
 
 const (
-	dripEvery = 500 * time.Millisecond
-	busyEvery = time.Second
+	dripEvery  = 500 * time.Millisecond
+	busyEvery  = time.Second
+	teaseEvery = 100 * time.Millisecond
 	// bombLeaves is the number of leaves that a bomb announces: the most that a frame can express.
 	bombLeaves = 1 << 29
 )
@@ -97,8 +104,9 @@ type victim struct {
 	id            peer.ID
 	control, data chan []frame.Frame // to be written, each on a stream of its own
 
-	mu          sync.Mutex // guards the following
-	drips, busy bool       // whether a goroutine is already dripping, or sending busy signals
+	mu      sync.Mutex // guards the following
+	drips   bool       // a goroutine is dripping
+	channel uint32     // the latest that the victim has opened; 0 before the first
 }
 
 // open starts the provider as a guest.
@@ -123,6 +131,10 @@ func (c *falseProvider) open(ctx context.Context, s sim.Seat) (sim.Guest, error)
 				c.opened(ctx, v, f)
 			case frame.Request:
 				c.requested(ctx, v, f)
+			case frame.Resume:
+				c.answer(ctx, v, wanted{channel: f.Channel, number: f.Number, offset: f.Offset})
+			case frame.Pull:
+				c.answer(ctx, v, wanted{channel: f.Channel, number: f.Number, tail: f.Tail})
 			}
 			return err
 		})
@@ -193,7 +205,7 @@ func (c *falseProvider) stream(ctx context.Context, v *victim, id protocol.ID) n
 func (c *falseProvider) say(ctx context.Context, v *victim, frames ...frame.Frame) {
 	queue := v.control
 	switch frames[0].(type) {
-	case frame.Nodes, frame.Index, frame.Block:
+	case frame.Nodes, frame.Index, frame.Block, frame.Part, frame.Slice:
 		queue = v.data
 	}
 	select {
@@ -236,9 +248,16 @@ func (c *falseProvider) opened(ctx context.Context, v *victim, f frame.Open) {
 		c.bomb(ctx, v, f)
 		return
 	}
+	if c.posesAsReader() {
+		f.Credit = 0 // a pushed leaf is not pulled
+	}
+
 	pushed := 0
 	switch {
 	case !f.Nodes:
+	case c.kind == kindShift:
+		c.shift(ctx, v, f)
+		return
 	case c.kind == kindDrip:
 		c.drip(ctx, v, frame.Protocol, func(w io.Writer) error {
 			return frame.NewWriter(w).Write(frame.Nodes{Channel: f.Channel, Items: c.lie.items[:1]})
@@ -252,26 +271,58 @@ func (c *falseProvider) opened(ctx context.Context, v *victim, f frame.Open) {
 		}
 		c.say(ctx, v, frame.Index{Channel: f.Channel, Nodes: len(c.lie.items), Leaves: len(c.lie.leaves), Pushed: pushed})
 	}
-	c.say(ctx, v, frame.Have{Channel: f.Channel, Ranges: c.all()})
-	if c.kind == kindBusy {
-		c.keepBusy(ctx, v)
+
+	have := frame.Have{Channel: f.Channel, Ranges: c.all()}
+	if c.kind == kindTease {
+		have.Ranges = nil
+	}
+	c.say(ctx, v, have)
+	if isFirst := v.setChannel(f.Channel) == 0; isFirst {
+		c.greet(ctx, v)
 	}
 	c.requested(ctx, v, frame.Request{Channel: f.Channel, Ranges: []frame.Range{{Count: pushed}}})
 }
 
-// keepBusy keeps telling the victim that other peers are served first.
-func (c *falseProvider) keepBusy(ctx context.Context, v *victim) {
+// setChannel records the victim's latest channel, and returns the one before.
+func (v *victim) setChannel(channel uint32) (old uint32) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.busy {
-		return
+	old, v.channel = v.channel, channel
+	return old
+}
+
+func (v *victim) latestChannel() uint32 {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.channel
+}
+
+// greet begins what the liar tells a victim unasked.
+func (c *falseProvider) greet(ctx context.Context, v *victim) {
+	if c.posesAsReader() {
+		c.say(ctx, v, frame.Open{Channel: 1, Root: c.lie.root})
 	}
-	v.busy = true
-	c.tasks.Go(func() {
-		for pauseFor(ctx, busyEvery) {
-			c.say(ctx, v, frame.Allow{Size: 1 << 20})
-		}
-	})
+
+	switch c.kind {
+	case kindBusy: // other peers are served first
+		c.tasks.Go(func() {
+			for pauseFor(ctx, busyEvery) {
+				c.say(ctx, v, frame.Allow{Size: 1 << 20})
+			}
+		})
+	case kindTease:
+		c.tasks.Go(func() {
+			for pauseFor(ctx, teaseEvery) {
+				c.announceTails(ctx, v, v.latestChannel())
+			}
+		})
+	}
+}
+
+// shift passes the root off as the DAG's only leaf.
+func (c *falseProvider) shift(ctx context.Context, v *victim, f frame.Open) {
+	c.say(ctx, v, frame.Nodes{Channel: f.Channel, Items: []frame.Item{{Leaves: 1}}}, frame.Index{Channel: f.Channel, Leaves: 1})
+	c.say(ctx, v, frame.Have{Channel: f.Channel, Ranges: []frame.Range{{Count: 1}}})
 }
 
 // bomb announces an impossible DAG. The provider's number selects one of four variants.
@@ -297,17 +348,32 @@ func (c *falseProvider) bomb(ctx context.Context, v *victim, f frame.Open) {
 // requested answers a Request.
 func (c *falseProvider) requested(ctx context.Context, v *victim, f frame.Request) {
 	for _, r := range f.Ranges {
-		for i := r.First; i < min(r.First+r.Count, len(c.lie.leaves)); i++ {
-			leaf := c.lie.leaves[i]
-			switch c.kind {
-			case kindCorrupt:
-				c.say(ctx, v, frame.Block{Channel: f.Channel, Number: i, Data: make([]byte, leaf.Size())})
-			case kindDrip:
-				c.drip(ctx, v, frame.Protocol, func(w io.Writer) error {
-					return frame.NewWriter(w).Write(frame.Block{Channel: f.Channel, Number: i, Data: leaf.RawData()})
-				})
-			}
+		for i := r.First; i < r.First+r.Count; i++ {
+			c.answer(ctx, v, wanted{channel: f.Channel, number: i})
 		}
+	}
+}
+
+// answer lies about one leaf.
+func (c *falseProvider) answer(ctx context.Context, v *victim, w wanted) {
+	if w.number >= len(c.lie.leaves) {
+		return
+	}
+
+	leaf := c.lie.leaves[w.number]
+	switch c.kind {
+	case kindCorrupt:
+		c.say(ctx, v, frame.Block{Channel: w.channel, Number: w.number, Data: make([]byte, leaf.Size())})
+	case kindDrip:
+		c.drip(ctx, v, frame.Protocol, func(to io.Writer) error {
+			return frame.NewWriter(to).Write(frame.Block{Channel: w.channel, Number: w.number, Data: leaf.RawData()})
+		})
+	case kindSpoil:
+		c.spoil(ctx, v, w)
+	case kindStub:
+		c.say(ctx, v, c.lie.stub(w))
+	case kindForge, kindGap, kindTease:
+		c.sendSlices(ctx, v, w)
 	}
 }
 

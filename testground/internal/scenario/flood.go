@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -28,21 +30,35 @@ var flood = Scenario{
 		{"size", "65536", "size of the honest peer's file, bytes"},
 		{"bait", "16777216", "size of the flooders' file, bytes"},
 		{"wants", "100", "wants per flooder and second, all but one for missing blocks; it opens a quarter as many DAGs"},
+		{"asks", askWhole, "how flooders ask for the leaves of their file: " + strings.Join(askKinds, ", ")},
 		{"seconds", "10", "duration of the flood before the honest request"},
 		connsParam, rttParam,
 	},
 	Run: runFlood,
 }
 
+// The ways in which a flooder asks for leaves.
 const (
-	floodEvery = time.Second
+	askWhole  = "request" // by a Request on a new channel each time
+	askResume = "resume"  // for their last bytes, each of which costs a read of the leaf
+	askPull   = "pull"    // in slices, which it acknowledges unread
+)
+
+var askKinds = []string{askWhole, askResume, askPull}
+
+const (
+	baitLeafSize = 256 << 10
+	floodEvery   = time.Second
 	// wantsMax is how many wants a node keeps for a peer.
 	wantsMax = 1024
 )
 
 func runFlood(ctx context.Context, r *Run) error {
 	size, bait, seconds := r.Int("size"), r.Int("bait"), r.Int("seconds")
-	f := flooding{wants: r.Int("wants")}
+	f := flooding{wants: r.Int("wants"), asks: r.Text("asks"), leaves: max(1, bait/baitLeafSize)}
+	if !slices.Contains(askKinds, f.asks) {
+		return fmt.Errorf("parameter asks: %q, want one of %s", f.asks, strings.Join(askKinds, ", "))
+	}
 	if err := r.populateAt(r.Duration("rtt")); err != nil {
 		return err
 	}
@@ -62,7 +78,7 @@ func runFlood(ctx context.Context, r *Run) error {
 	if err != nil {
 		return err
 	}
-	of, err := r.addChunks(ctx, server, bait, 256<<10)
+	of, err := r.addChunks(ctx, server, bait, baitLeafSize)
 	if err != nil {
 		return err
 	}
@@ -97,7 +113,7 @@ func runFlood(ctx context.Context, r *Run) error {
 	r.Logf("%d peers are connected, %d wants are kept, %d came, %d bytes of blocks went by bitswap and %d by the swarm protocol",
 		len(server.Connected()), kept, stats.WantsIn, stats.BytesOut, stats.Swarm.BytesOut)
 
-	r.Measure.AddBound(measure.Bound{Series: "served_time_s", Label: "a second", Value: 1})
+	r.Measure.AddBound(measure.Bound{Series: "served_time_s", Label: AtMost, Value: 1})
 	if err := r.fetch(ctx, reader, wanted, "served_time_s"); err != nil {
 		return err
 	}
@@ -111,7 +127,9 @@ func heapMB() float64 { return float64(sysinfo.Heap(1)) / 1e6 }
 type flooding struct {
 	server *sim.Peer
 	bait   cid.Cid
+	leaves int // of the bait
 	wants  int
+	asks   string
 }
 
 // flooder is a guest that sends requests and never reads the replies.
@@ -145,9 +163,9 @@ func (f *flooder) flood(ctx context.Context, id protocol.ID) {
 		if s, err := f.host.NewStream(network.WithNoDial(ctx, "flood"), f.server.ID(), id); err == nil {
 			stop := context.AfterFunc(ctx, func() { s.Reset() })
 			messages, frames := wire.NewWriter(s, wire.Protocol120), frame.NewWriter(s)
-			for err == nil {
+			for round := 0; err == nil; round++ {
 				if id == frame.Protocol {
-					err = frames.Write(f.opens()...)
+					err = frames.Write(f.frames(round)...)
 				} else {
 					err = messages.Write(f.message())
 				}
@@ -172,14 +190,39 @@ func (f *flooder) message() *wire.Message {
 	return m
 }
 
-// opens requests the bait, and opens DAGs that do not exist.
-func (f *flooder) opens() (list []frame.Frame) {
+// frames asks for the bait, and opens DAGs that do not exist. A stream's rounds count from 0.
+func (f *flooder) frames(round int) (list []frame.Frame) {
 	n := uint32(f.wants/4 + 1)
-	first := uint32(f.next.Add(1)*uint64(n)) % (frame.ChannelMax - n)
-	list = append(list, frame.Open{Channel: first + 1, Root: f.bait, Nodes: true, Credit: 1 << 29},
-		frame.Request{Channel: first + 1, Ranges: []frame.Range{{Count: 64}}})
+	first := baitChannel + 1 + uint32(f.next.Add(1)*uint64(n))%(frame.ChannelMax-n-baitChannel)
+	switch {
+	case f.asks == askWhole:
+		list = append(list, frame.Open{Channel: first, Root: f.bait, Nodes: true, Credit: 1 << 29},
+			frame.Request{Channel: first, Ranges: []frame.Range{{Count: f.leaves}}})
+	case round == 0: // a server keeps no Resume or Pull until it has accepted the channel
+		list = append(list, frame.Open{Channel: baitChannel, Root: f.bait})
+	default:
+		list = f.askForParts(round)
+	}
+
 	for i := range n - 1 {
-		list = append(list, frame.Open{Channel: first + 2 + i, Root: f.made(cid.DagProtobuf), Nodes: true})
+		list = append(list, frame.Open{Channel: first + 1 + i, Root: f.made(cid.DagProtobuf), Nodes: true})
+	}
+	return list
+}
+
+// baitChannel is the channel on which a flooder asks for parts.
+const baitChannel = 1
+
+// askForParts asks for a part of each leaf of the bait. A puller claims one slice more in each round.
+func (f *flooder) askForParts(round int) (list []frame.Frame) {
+	tail := (round - 1) * frame.SliceUnit % baitLeafSize
+	for i := range f.leaves {
+		if f.asks == askResume {
+			list = append(list, frame.Resume{Channel: baitChannel, Number: i, Offset: baitLeafSize - 1})
+			continue
+		}
+		list = append(list, frame.GotTail{Channel: baitChannel, Number: i, Tail: baitLeafSize},
+			frame.Pull{Channel: baitChannel, Number: i, Tail: tail})
 	}
 	return list
 }

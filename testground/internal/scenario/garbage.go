@@ -15,12 +15,17 @@ const (
 	garbageBlock   = "block"   // a block that was not requested
 	garbageBitswap = "bitswap" // a malformed message
 	garbageSwarm   = "swarm"   // a malformed frame
+	garbagePart    = "part"    // a part that ends beyond its leaf
+	garbageSlice   = "slice"   // a slice that lies off the grid
+	garbagePull    = "pull"    // a well-formed pull of a leaf that the victim's file does not have
 	garbageDHT     = "dht"     // a malformed request
 	garbageGossip  = "gossip"  // a message that the topic's validator rejects
 	garbageCommit  = "commit"  // a document's commit with a forged author
 )
 
-var garbageKinds = []string{garbageBlock, garbageBitswap, garbageSwarm, garbageDHT, garbageGossip, garbageCommit}
+var garbageKinds = []string{
+	garbageBlock, garbageBitswap, garbageSwarm, garbagePart, garbageSlice, garbagePull, garbageDHT, garbageGossip, garbageCommit,
+}
 
 // garbage: a peer sends invalid data for as long as it can connect.
 var garbage = Scenario{
@@ -50,7 +55,7 @@ func runGarbage(ctx context.Context, r *Run) error {
 		return err
 	}
 	victim, c := honest[0], new(coalition)
-	p, err := newPolluter(ctx, kind, honest)
+	p, err := newPolluter(ctx, r, kind, honest)
 	if err != nil {
 		return err
 	}

@@ -29,14 +29,22 @@ type polluter struct {
 	topic  string        // for the kinds that are gossiped
 	author commit.Author // under whose name commits are forged
 	doc    commit.ID
+	root   cid.Cid // of the file whose leaves are pulled
 	host   *attacker
 	joined *nodegossip.Topic
 }
 
-// newPolluter prepares the honest peers to receive the garbage: they join its topic, or create its document.
-func newPolluter(ctx context.Context, kind string, honest []*sim.Peer) (*polluter, error) {
+// newPolluter prepares the honest peers to receive the garbage: they join its topic, or the first creates its
+// document or adds its file.
+func newPolluter(ctx context.Context, r *Run, kind string, honest []*sim.Peer) (*polluter, error) {
 	p := &polluter{kind: kind}
 	switch kind {
+	case garbagePull:
+		file, err := r.add(ctx, honest[0], junkSize)
+		if err != nil {
+			return nil, err
+		}
+		p.root = file.root
 	case garbageGossip:
 		p.topic = newsName
 		for _, o := range honest {
@@ -124,6 +132,13 @@ func (p *polluter) send(ctx context.Context, to peer.ID, number uint64) error {
 	case garbageSwarm:
 		junk[0] = 0x10 // a known kind of frame, because unknown ones are skipped
 		return p.write(ctx, to, frame.Protocol, prefixed(junk))
+	case garbagePart:
+		return p.write(ctx, to, frame.Protocol, paced(frame.Part{Channel: 1, Size: len(junk), Offset: 1, Data: junk}))
+	case garbageSlice:
+		return p.write(ctx, to, frame.Protocol, paced(frame.Slice{Channel: 1, Size: len(junk) + 1, Offset: 1, Data: junk}))
+	case garbagePull:
+		channel := uint32(number + 1)
+		return p.write(ctx, to, frame.Protocol, paced(frame.Open{Channel: channel, Root: p.root}, frame.Pull{Channel: channel, Number: junkSize}))
 	case garbageDHT:
 		return p.write(ctx, to, p.host.dht, prefixed(junk))
 	case garbageGossip:
@@ -150,6 +165,24 @@ func (p *polluter) write(ctx context.Context, to peer.ID, id protocol.ID, f func
 		return err
 	}
 	return s.CloseWrite()
+}
+
+// framePause gives the victim the time to accept a channel.
+const framePause = 2 * time.Second
+
+// paced returns a function that writes frames, with a pause between them.
+func paced(frames ...frame.Frame) func(network.Stream) error {
+	return func(s network.Stream) error {
+		for i, f := range frames {
+			if i > 0 {
+				time.Sleep(framePause)
+			}
+			if err := frame.NewWriter(s).Write(f); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 }
 
 // prefixed returns a function that writes b with a correct length prefix.

@@ -16,7 +16,8 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// liars: some of the peers that claim to have a file are malicious. false_provider.go has their behaviour.
+// liars: some of the peers that claim to have a file are malicious. false_provider.go and false_parts.go have
+// their behaviour.
 var liars = Scenario{
 	Name: "liars", Doc: "one peer fetches among honest and false providers", Peers: 4,
 	TimeMax: 20 * time.Minute,
