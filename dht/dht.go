@@ -295,7 +295,7 @@ func (d *DHT) serve(ctx context.Context, c *core) error {
 	var tasks sync.WaitGroup
 	for _, task := range []func(context.Context, *core){
 		d.join, d.refresh, d.stayFindable, d.watchPeers, d.watchClock, d.saveTable, d.provideFresh, d.provideBacklog, d.sweep,
-		d.maintainBook, d.probeServers,
+		d.maintainBook, d.probeServers, d.dropUnpartitionedRecords,
 	} {
 		tasks.Go(func() { task(ctx, c) })
 	}

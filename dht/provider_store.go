@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/base32"
 	"encoding/hex"
-	"errors"
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	ds "github.com/ipfs/go-datastore"
@@ -29,20 +29,17 @@ const (
 
 // providerStore is kad-dht's datastore for provider records. kad-dht uses keys of the form /providers/HASH/PEER.
 // The store spreads them over partitions, so that a scan for expired records does not read them all at once.
-// Earlier releases stored records under kad-dht's keys; those legacy records are found until they expire.
 type providerStore struct {
 	ds.Batching
-	quota  *quota
-	offset int // of the first partition to scan; random, as a node may run for less than a day
-
-	mu        sync.Mutex // guards the following
-	scans     int        // expiry scans so far; the first of each day reads the legacy keys
-	hasLegacy bool       // legacy records may exist
+	quota *quota
+	next  atomic.Int64 // counts the expiry scans from a random start, as a node may run for less than a day
 }
 
 func newProviderStore(store ds.Batching, self peer.ID) *providerStore {
 	own := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString([]byte(self))
-	return &providerStore{Batching: store, quota: &quota{own: own}, offset: rand.IntN(storeParts), hasLegacy: true}
+	s := &providerStore{Batching: store, quota: &quota{own: own}}
+	s.next.Store(rand.Int64N(storeParts))
+	return s
 }
 
 // expiryInterval returns the option that makes kad-dht scan one partition at a time, and all in a day.
@@ -64,49 +61,65 @@ func partOf(n int) string { return partsRoot + hex.EncodeToString([]byte{byte(n)
 // Query serves kad-dht's two queries: the providers of one hash, and all records for an expiry scan. For the scan
 // it returns only the next partition.
 func (s *providerStore) Query(ctx context.Context, q query.Query) (query.Results, error) {
-	prefixes := s.prefixes(q.Prefix)
-	var entries []query.Entry
-	for _, p := range prefixes {
-		for e, err := range ds.QueryIter(ctx, s.Batching, query.Query{Prefix: p}) {
-			if err != nil {
-				return nil, err
-			}
-			if after, moved := strings.CutPrefix(e.Key, partsRoot); moved {
-				e.Key = records.ProvidersKeyPrefix + after[len("00/"):]
-			}
-			entries = append(entries, e)
-		}
+	prefix := strings.TrimSuffix(q.Prefix, "/")
+	if prefix+"/" == records.ProvidersKeyPrefix {
+		prefix = partOf(int(s.next.Add(1) % storeParts))
+	} else {
+		prefix = partKey(prefix)
 	}
-	if len(entries) == 0 && prefixes[0] == strings.TrimSuffix(records.ProvidersKeyPrefix, "/") {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.hasLegacy = false
+
+	var entries []query.Entry
+	for e, err := range ds.QueryIter(ctx, s.Batching, query.Query{Prefix: prefix}) {
+		if err != nil {
+			return nil, err
+		}
+		e.Key = records.ProvidersKeyPrefix + e.Key[len(partsRoot+"00/"):]
+		entries = append(entries, e)
 	}
 	return query.ResultsWithEntries(q, entries), nil
 }
 
-// prefixes returns the prefixes to read for a query of kad-dht's.
-func (s *providerStore) prefixes(prefix string) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	prefix = strings.TrimSuffix(prefix, "/")
-	if prefix+"/" != records.ProvidersKeyPrefix {
-		if s.hasLegacy {
-			return []string{prefix, partKey(prefix)} // of two records the last one counts
-		}
-		return []string{partKey(prefix)}
-	}
-	turn := s.scans % (storeParts + 1)
-	s.scans++
-	if turn == 0 {
-		return []string{prefix}
-	}
-	return []string{partOf(s.offset + turn)}
+// Delete deletes a record from its partition.
+func (s *providerStore) Delete(ctx context.Context, name ds.Key) error {
+	return s.Batching.Delete(ctx, ds.RawKey(partKey(name.String())))
 }
 
-// Delete deletes a record under both its legacy and its partitioned key.
-func (s *providerStore) Delete(ctx context.Context, name ds.Key) error {
-	return errors.Join(s.Batching.Delete(ctx, name), s.Batching.Delete(ctx, ds.RawKey(partKey(name.String()))))
+// dropUnpartitionedRecords deletes the records that the first releases stored under kad-dht's own keys. They have long
+// expired, and no scan reaches them. After an error, the next start goes on.
+func (d *DHT) dropUnpartitionedRecords(ctx context.Context, _ *core) {
+	if err := deleteAll(ctx, d.records, records.ProvidersKeyPrefix); err != nil && ctx.Err() == nil {
+		d.log.Warn("delete expired provider records", "error", err)
+	}
+}
+
+// deletesMax is how many keys deleteAll deletes in one batch.
+const deletesMax = 1024
+
+func deleteAll(ctx context.Context, store ds.Batching, prefix string) error {
+	for ctx.Err() == nil {
+		results, err := store.Query(ctx, query.Query{Prefix: prefix, KeysOnly: true, Limit: deletesMax})
+		if err != nil {
+			return err
+		}
+		entries, err := results.Rest()
+		if err != nil || len(entries) == 0 {
+			return err
+		}
+
+		batch, err := store.Batch(ctx)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			if err := batch.Delete(ctx, ds.RawKey(e.Key)); err != nil {
+				return err
+			}
+		}
+		if err := batch.Commit(ctx); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
 }
 
 // Batch returns a batch that silently drops the records that exceed a peer's quota.
@@ -128,7 +141,7 @@ func (b quotaBatch) Put(ctx context.Context, name ds.Key, value []byte) error {
 }
 
 func (b quotaBatch) Delete(ctx context.Context, name ds.Key) error {
-	return errors.Join(b.Batch.Delete(ctx, name), b.Batch.Delete(ctx, ds.RawKey(partKey(name.String()))))
+	return b.Batch.Delete(ctx, ds.RawKey(partKey(name.String())))
 }
 
 // quota counts the records that each peer has stored today.

@@ -2,6 +2,7 @@ package dht_test
 
 import (
 	"encoding/binary"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // shelfOf is kad-dht's provider manager on a shelf in a store.
@@ -110,30 +112,14 @@ func TestFloodOfRecords(t *testing.T) {
 	})
 }
 
-// TestRecordsExpire keeps a record by the name of earlier releases, and one of today.
 func TestRecordsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore()
-		addrs, err := pstoremem.NewPeerstore()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer addrs.Close()
-		before, err := records.NewProviderManager(idOf(t, "self"), addrs, store)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := before.AddProvider(t.Context(), number(1), peer.AddrInfo{ID: idOf(t, "old")}); err != nil {
-			t.Fatal(err)
-		}
-		if err := before.Close(); err != nil {
-			t.Fatal(err)
-		}
 		m, _ := shelfOf(t, store)
 		if err := m.AddProvider(t.Context(), number(1), peer.AddrInfo{ID: idOf(t, "new")}); err != nil {
 			t.Fatal(err)
 		}
-		if n := provided(t, m, number(1)); n != 2 {
+		if n := provided(t, m, number(1)); n != 1 {
 			t.Errorf("%d providers are there", n)
 		}
 		time.Sleep(4 * 24 * time.Hour)
@@ -144,4 +130,22 @@ func TestRecordsExpire(t *testing.T) {
 			t.Errorf("%s is kept, %v", e.Key, err)
 		}
 	})
+}
+
+func TestUnpartitionedRecordsAreDeleted(t *testing.T) {
+	store := newStore()
+	records := ds.NewKey("/records/red")
+	old, kept := records.ChildString("providers"), records.ChildString("parts/00/HASH/PEER")
+	must.Do(store.Put(t.Context(), kept, nil))
+	for i := range 2500 {
+		must.Do(store.Put(t.Context(), old.ChildString(fmt.Sprint(i, "/PEER")), nil))
+	}
+
+	start(t, dht.Options{Network: "red", Store: store})
+	testbed.Await(t, 10*time.Second, "the deletion", func() bool {
+		return len(must.Get(must.Get(store.Query(t.Context(), query.Query{Prefix: old.String()})).Rest())) == 0
+	})
+	if !must.Get(store.Has(t.Context(), kept)) {
+		t.Error("a record in a partition is deleted")
+	}
 }
