@@ -51,8 +51,8 @@ func (v *victim) count() int {
 	return len(v.heard)
 }
 
-// The neighbour's own mesh is healthy, so nothing shows it a need. The shares are those of stock gossipsub and of release
-// 0.5.0, which tell a quarter of the members outside the mesh, and at least six, three times.
+// The neighbour's own mesh is healthy, so nothing shows it a need. The shares are those of stock gossipsub,
+// which tells a quarter of the members outside the mesh, and at least six, three times.
 func TestMemberAmongSybilsHearsAsMuchAsWithStockGossip(t *testing.T) {
 	const messages = 100
 	for outsiders, want := range map[int]float64{6: 1, 12: 0.875, 20: 0.657, 40: 0.578} {

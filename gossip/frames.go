@@ -17,7 +17,7 @@ import (
 // only small frames until a plain topic is joined. From then on every stream may carry large ones, and validateMessage
 // enforces each topic's limit. A frame is a varint length and a protobuf message.
 
-// frameSizeMax is the largest frame in bytes without a plain topic, and the largest that earlier releases read.
+// frameSizeMax is the largest frame in bytes without a plain topic, and the largest that a peer without one reads.
 const frameSizeMax = DataSizeMax + envelopeSizeMax
 
 var errFrameSize = errors.New("gossipsub frame is too large")

@@ -28,7 +28,7 @@ func TestLargeFramesAreReadOnlyWithAPlainTopic(t *testing.T) {
 	}
 }
 
-// Earlier releases reset a stream at a frame above frameSizeMax.
+// A peer without a plain topic resets a stream at a frame above frameSizeMax.
 func TestABundleOfMessagesIsSplit(t *testing.T) {
 	sent := &pb.RPC{Control: &pb.ControlMessage{Iwant: []*pb.ControlIWant{{MessageIDs: []string{"id"}}}}}
 	for i := range 10 {

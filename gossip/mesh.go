@@ -32,7 +32,5 @@ func meshParams() pubsub.GossipSubParams {
 	p.OpportunisticGraftTicks = 2
 	p.HistoryLength = int(cacheTime / p.HeartbeatInterval)
 	p.IDontWantMessageTTL *= 2 // it counts heartbeats, and must last as long as by default
-	// The backoff from a shutdown ends before the next process grafts, because earlier releases penalise a restart.
-	p.UnsubscribeBackoff, p.HeartbeatInitialDelay = time.Second, time.Second
 	return p
 }

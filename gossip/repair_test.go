@@ -26,7 +26,7 @@ func ownSubscriber(g *Gossip) subscriber {
 	return subscriber{topic.Publish, func(ctx context.Context) error { _, err := s.Next(ctx); return err }}
 }
 
-// stockSubscriber runs the library without repairs, as Kubo and earlier releases do.
+// stockSubscriber runs the library without repairs, as Kubo does.
 func stockSubscriber(ps *pubsub.PubSub) subscriber {
 	topic := must.Get(ps.Join("news"))
 	s := must.Get(topic.Subscribe())
