@@ -128,7 +128,7 @@ func (d *driver) openChannel(p peer.ID, f frame.Open) frame.Open {
 	if f.Nodes {
 		r.walk, r.pushes, r.credit = skeleton.New(f.Root, f.Stops...), true, f.Credit
 	}
-	if old := d.walks[key]; f.Nodes && old.peer == p && d.x.speaks(p, swarmProtocols) == frame.Protocol2 {
+	if old := d.walks[key]; f.Nodes && old.peer == p {
 		delete(d.walks, key)
 		r.walk, r.trailing, r.repeated = old.walk, old.trailing, old.trailing
 		f.From = old.walk.Nodes()
@@ -287,9 +287,6 @@ func (r *reception) index(p peer.ID, f frame.Index) *swarm.Indexed {
 		return nil
 	}
 	e := &swarm.Indexed{Peer: p, Channel: f.Channel, Nodes: r.walk.Nodes(), Pushed: f.Pushed}
-	if _, more := r.walk.Next(); more && e.Nodes == 0 && f.Nodes == 0 && f.Leaves == 1 {
-		e.Err = r.walk.Leaf() // releases up to 0.5.0 send no item for a root that is a leaf
-	}
 	c, more := r.walk.Next()
 	switch leaves := r.walk.Leaves(); {
 	case more:

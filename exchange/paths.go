@@ -7,7 +7,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
-	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 )
@@ -38,15 +37,12 @@ const drainTime = 8 * time.Second
 var errOvertaken = errors.New("another connection is faster")
 
 // writeData lends f a stream for size bytes of leaves to a member, on the connection that Options.Paths chooses.
-// If that is overtaken, f runs once more. But a slow write fails instead, if the member can ask for just the rest: that
+// If that is overtaken, f runs once more. But a slow write fails instead, and the member asks for just the rest: that
 // costs a round trip, and saves more.
 func (x *Exchange) writeData(ctx context.Context, m *member, size int, f func(*outStream) error) error {
 	began := time.Now()
 	err := x.writeOnRoute(ctx, m, size, f)
-	if !errors.Is(err, errOvertaken) {
-		return err
-	}
-	if time.Since(began) >= slowTime && x.speaks(m.id, swarmProtocols) == frame.Protocol2 {
+	if !errors.Is(err, errOvertaken) || time.Since(began) >= slowTime {
 		return err
 	}
 	return x.writeOnRoute(ctx, m, 0, f)

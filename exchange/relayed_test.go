@@ -107,7 +107,7 @@ func TestReconnectFetchesOnce(t *testing.T) {
 func resetSwarmStreams(_ *world, h, seed host.Host) {
 	for _, c := range h.Network().ConnsToPeer(seed.ID()) {
 		for _, s := range c.GetStreams() {
-			if s.Protocol() == frame.Protocol2 {
+			if s.Protocol() == frame.Protocol {
 				s.Reset()
 			}
 		}

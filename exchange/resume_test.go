@@ -159,21 +159,6 @@ func TestLeafResumesAfterBrokenStreams(t *testing.T) {
 	})
 }
 
-// A sender of version 1 cannot resume, but its bytes are kept for one that can.
-func TestLeafOfVersion1IsResumedElsewhere(t *testing.T) {
-	forShapes(t, 100*time.Millisecond, func(l *badLine, root cid.Cid) {
-		l.start(exchange.Options{})
-		old, next := l.sender(mbit/4), l.sender(mbit/4)
-		old.RemoveStreamHandler(frame.Protocol2)
-		l.dial(old)
-		time.AfterFunc(10*time.Second, func() {
-			l.receiver.Network().ClosePeer(old.ID())
-			l.dial(next)
-		})
-		l.get(root, 25*time.Second, 1.05)
-	})
-}
-
 func TestOutageRepeatsNothing(t *testing.T) {
 	for _, bitswap := range []bool{false, true} {
 		t.Run(fmt.Sprint("bitswap ", bitswap), func(t *testing.T) {
@@ -346,21 +331,6 @@ func TestNodesResumeAfterALostConnection(t *testing.T) {
 			l.dial(sender)
 		})
 		l.get(top.Cid, 30*time.Second, 1.2)
-	})
-}
-
-// Releases up to 0.5.0 send no item for a root that is a leaf.
-func TestLeafRootOfAnEarlierRelease(t *testing.T) {
-	onBadLine(t, 20*time.Millisecond, func(l *badLine) {
-		l.start(exchange.Options{})
-		root, p := l.photo("one dag-pb block"), play(l.world, l.receiver)
-		got := fetching(l.ctx, l.x, root, root)
-
-		channel, data := hear[frame.Open](p).Channel, must.Get(l.theirs.Get(l.ctx, root)).RawData()
-		p.say(p.data, frame.Index{Channel: channel, Leaves: 1, Pushed: 1}, frame.Block{Channel: channel, Data: data})
-		if o := <-got; o.err != nil || len(l.judge.told) > 0 {
-			t.Errorf("%v, and %d faults", o.err, len(l.judge.told))
-		}
 	})
 }
 

@@ -3,7 +3,6 @@ package exchange
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -17,10 +16,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
-// swarmProtocols are the versions of the swarm protocol, the best first.
-var swarmProtocols = []protocol.ID{frame.Protocol2, frame.Protocol}
+// swarmProtocols is the swarm protocol, for the code that serves bitswap's several versions too.
+var swarmProtocols = []protocol.ID{frame.Protocol}
 
-func carriesFrames(s network.Stream) bool { return slices.Contains(swarmProtocols, s.Protocol()) }
+func carriesFrames(s network.Stream) bool { return s.Protocol() == frame.Protocol }
 
 // member is a peer that speaks the swarm protocol. Outside the loop only its streams and atomics are used.
 type member struct {
@@ -38,8 +37,7 @@ type member struct {
 // membership and returns nil.
 func (d *driver) addMember(ctx context.Context, p peer.ID) *member {
 	x := d.x
-	version := x.speaks(p, swarmProtocols)
-	if x.o.Links == nil || version == "" {
+	if x.o.Links == nil || x.speaks(p, swarmProtocols) == "" {
 		d.dropMember(ctx, p)
 		return nil
 	}
@@ -52,9 +50,7 @@ func (d *driver) addMember(ctx context.Context, p peer.ID) *member {
 		d.dropBitswapPeer(ctx, p)
 	}
 	conns := len(x.host.Network().ConnsToPeer(p))
-	d.stepSwarm(ctx, swarm.PeerUp{
-		Peer: p, Conns: conns, RTT: rtt, Near: x.allConns(p, x.isNear), Preferred: x.prefers(p), Resumes: version == frame.Protocol2,
-	})
+	d.stepSwarm(ctx, swarm.PeerUp{Peer: p, Conns: conns, RTT: rtt, Near: x.allConns(p, x.isNear), Preferred: x.prefers(p)})
 	return m
 }
 

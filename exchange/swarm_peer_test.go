@@ -94,6 +94,17 @@ func hear[F frame.Frame](p *scripted) F {
 	}
 }
 
+// hearAsk waits for a request for a leaf, whole or in slices.
+func (p *scripted) hearAsk() {
+	p.t.Helper()
+	for {
+		switch hear[frame.Frame](p).(type) {
+		case frame.Request, frame.Pull:
+			return
+		}
+	}
+}
+
 // dagOf is a node with leaves of 1,000 bytes.
 func dagOf(t *testing.T, leaves int) (root block.Block, list []block.Block) {
 	t.Helper()
@@ -370,7 +381,7 @@ func TestLackedMayComeYet(t *testing.T) {
 			open := hear[frame.Open](p)
 			gain := func(i int) {
 				p.say(p.out, frame.Have{Channel: open.Channel, Ranges: []frame.Range{{First: i, Count: 1}}})
-				hear[frame.Request](p)
+				p.hearAsk()
 				p.say(p.data, frame.Block{Channel: open.Channel, Number: i, Data: leaves[i].RawData()})
 			}
 			p.say(p.data, frame.Nodes{Channel: open.Channel, Items: []frame.Item{{Data: root.RawData()}}},

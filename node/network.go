@@ -83,7 +83,7 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	certClock := p2phost.NewCertClock()
 	var paths *multipath.Service
 	if !o.NoMultipath {
-		paths = multipath.New(n.log, frame.Protocol, frame.Protocol2)
+		paths = multipath.New(n.log, frame.Protocol)
 	}
 	h, err := p2phost.New(key, n.scores, n.relays, p2phost.Options{
 		Listen: o.Listen, PreferDefaultPort: o.Repo != "", Announce: o.Announce, Bootstrap: o.waysIn(), PSK: o.PSK,

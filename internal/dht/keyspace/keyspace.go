@@ -2,8 +2,6 @@
 // known peers closest to a key, and how much of the key space a finished lookup has covered. It has no routing table
 // and does no I/O.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/dht].
-//
 // Invariant: the first Region.Exact results of Region.Nearest are the closest of all peers in
 // the network, known or not.
 //

@@ -1,8 +1,6 @@
 // Package alarm provides timers for state machines. The caller supplies the
 // time: there is no clock and no goroutine.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
-//
 // Invariant: a set Alarm fires once, at the first Ring at or after its time. Alarms with equal
 // times fire in the order they were set.
 package alarm

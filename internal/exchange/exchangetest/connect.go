@@ -58,7 +58,7 @@ func (n *Node) attach(to *Node) {
 		n.Step(swap.PeerUp{Peer: to.ID, RTT: rtt})
 	}
 	if to.Swarm != nil {
-		n.Step(swarm.PeerUp{Peer: to.ID, RTT: rtt, Bitswap: to.Translated, Resumes: !to.Translated && !to.Version1 && !n.Version1})
+		n.Step(swarm.PeerUp{Peer: to.ID, RTT: rtt, Bitswap: to.Translated})
 	}
 }
 

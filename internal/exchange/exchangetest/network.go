@@ -2,8 +2,6 @@
 // machines, swap and swarm, in one event loop without goroutines, clocks or libp2p. It serves the machines' tests and
 // testground's -floor machine. Faults of goroutines, streams and codecs need complete nodes.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/testground/lab].
-//
 // A Network moves bytes between Nodes over links with a rate, latency, jitter and loss, and has partitions, crashes
 // and wrong clocks. A Node carries out its machines' actions as the driver in package exchange does. Computation
 // takes no time. Read network.go first, then node.go.
@@ -40,6 +38,8 @@ type Network struct {
 	// SearchTime is how long a search takes to find the Providers of a block. Default 1 s.
 	SearchTime time.Duration
 	Providers  map[cid.Cid][]*Node
+	// Hash is the multihash code of the blocks that Block makes. Default SHA-256.
+	Hash uint64
 	// CheckEvery is the number of a node's steps between checks of its invariants. Default 1; 0 is never.
 	CheckEvery int
 	// Trace, if set, receives every action with its node and time.

@@ -46,7 +46,6 @@ type Options struct {
 	Clock      Clock
 	Search     bool // it searches for providers
 	Hidden     bool // it cannot be dialled
-	Version1   bool // it speaks only that version of the swarm protocol
 	Translated bool // swarms take it for a bitswap peer for which the driver translates
 }
 

@@ -28,7 +28,7 @@ func (w *Network) Block(size int) block.Block {
 	w.blocks++
 	data := make([]byte, max(size, 8))
 	binary.LittleEndian.PutUint64(data, w.blocks<<20^w.seed)
-	b, err := block.New(data, block.Prefix{Codec: cid.Raw})
+	b, err := block.New(data, block.Prefix{Codec: cid.Raw, Hash: w.Hash})
 	if err != nil {
 		w.failf("make a block of %d bytes: %w", size, err)
 	}

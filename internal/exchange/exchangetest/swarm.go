@@ -60,7 +60,7 @@ func (n *Node) receiveControl(from *Node, frames []frame.Frame) {
 		})
 	}
 	for _, f := range frames {
-		if closed, ok := f.(frame.Close); ok && !n.Version1 {
+		if closed, ok := f.(frame.Close); ok {
 			n.life.conns[from].stopWrites(closed.Channel)
 		}
 	}

@@ -3,8 +3,6 @@
 // all. Brake prevents bufferbloat by keeping the bottleneck's queue short. Pace and Appetite enforce the upload and
 // download limits. Read window.go first.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
-//
 // It does no I/O: callers pass the time and their measurements.
 //
 // Invariant: Window and Uplink grow only with a measured rise in rate, and never beyond their limits.

@@ -1,8 +1,6 @@
 // Package frame is the wire format of the swarm protocol, which transfers whole
 // DAGs. docs/protocols/swarm.md specifies when each frame is sent. Block bytes are neither copied nor hashed.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
-//
 // Invariant: Decode's result is proportional to its input and within this package's limits,
 // whatever lengths the input declares.
 //
@@ -35,7 +33,7 @@
 //	cid           length, binary CID
 //	ranges        n, n times: first minus the end of the previous range, count-1
 //
-// The decoder skips frames of unknown types, so earlier releases ignore a new one. A new type needs a case in
+// The decoder skips frames of unknown types, so a peer ignores one that it does not know. A new type needs a case in
 // internal/exchange/swarm/frames.go or exchange/frames.go, or its sender is reported, and a name in testground/internal/wiretap.
 package frame
 
@@ -50,10 +48,7 @@ import (
 )
 
 // Protocol is the libp2p protocol ID of streams of frames.
-const Protocol = "/p2pnode/swarm/1"
-
-// Protocol2 is the ID of version 2, which adds parts and slices of leaves.
-const Protocol2 = "/p2pnode/swarm/2"
+const Protocol = "/p2pnode/swarm/2"
 
 // Limits on frames.
 const (

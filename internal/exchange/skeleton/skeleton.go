@@ -1,8 +1,6 @@
 // Package skeleton defines the DAG traversal that both ends of a transfer
 // share: breadth first, in link order, without duplicates.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
-//
 // The caller reads the blocks and tells a Walk whether the next one is an inner node or a leaf.
 // A peer can thus send inner nodes without their CIDs: the receiver's Walk knows which CID
 // comes next, and a mismatch is a protocol violation. Afterwards both ends number the leaves

@@ -52,7 +52,7 @@ const (
 	GuessesMin = 8
 	GuessesMax = 64
 	// PromiseTime is how long a peer that has announced a block may be too busy to send it. After that its
-	// announcement stops counting, even if it has choked us: an honest peer serves every requester now and then.
+	// announcement stops counting: an honest peer serves every requester now and then.
 	PromiseTime = 35 * time.Second
 	// BanTime is how long a peer that sends wrong bytes is banned.
 	BanTime = time.Hour

@@ -3,8 +3,6 @@
 // its actions. The wire format is in internal/exchange/wire. Read event.go first, then want.go for fetching and ledger.go for
 // serving.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
-//
 // A want is in one of three states:
 //
 //	           a peer has capacity

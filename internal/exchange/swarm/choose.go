@@ -105,7 +105,7 @@ func (m *Machine) askEarly(d *dag) {
 		return
 	}
 	l := find(d.links, func(l *link) bool {
-		return l.mine.state == channelOpening && !l.r.src.IsStalled() && l.r.resumes && f.isSender(l.r)
+		return l.mine.state == channelOpening && !l.r.src.IsStalled() && !l.r.bitswap && f.isSender(l.r)
 	})
 	if l != nil && !l.mine.askedEarly {
 		l.mine.askedEarly = true
@@ -130,7 +130,7 @@ func (m *Machine) choose(d *dag) (best *link, leaf int) {
 		if i < 0 {
 			continue
 		}
-		repeatsTail := !l.r.resumes && d.tailLen(i) > 0
+		repeatsTail := l.r.bitswap && d.tailLen(i) > 0
 		if !repeatsTail || !m.cheaperElsewhere(l, i) {
 			best, leaf = l, i
 		}
@@ -146,7 +146,7 @@ func (m *Machine) cheaperElsewhere(l *link, i int) bool {
 
 // serves reports whether the peer accepts requests, busy or not.
 func (l *link) serves() bool {
-	return l.mine.state == channelOpen && l.has != nil && !l.r.src.IsStalled() && !l.r.grant.isChoked()
+	return l.mine.state == channelOpen && l.has != nil && !l.r.src.IsStalled()
 }
 
 // hasAny reports whether the peer has one of a set of needed leaves.
@@ -180,7 +180,7 @@ func (l *link) hasRoom() bool {
 		// then be idle for a round trip.
 		window.Size += min(2*window.Measured(), upload.DepthMax*max(upload.Quantum, l.d.fetch.leafSize))
 	}
-	window.Size = min(window.Size, r.grant.size) // window is a copy
+	window.Size = min(window.Size, r.allowance) // window is a copy
 
 	// A few leaves always fit, however small the window is.
 	switch {
@@ -190,7 +190,7 @@ func (l *link) hasRoom() bool {
 		return asked < depthBitswap || pending < window.Size
 	case alone:
 		// Each connection needs a reply of its own, and the next ones must be requested by the time that it ends.
-		feedsConns := r.conns > 1 && pending < min(r.grant.size, 2*r.conns*max(upload.Quantum, l.d.fetch.leafSize))
+		feedsConns := r.conns > 1 && pending < min(r.allowance, 2*r.conns*max(upload.Quantum, l.d.fetch.leafSize))
 		return feedsConns || window.Fits(asked, pending)
 	}
 	return asked < source.DepthMin || pending < window.Size

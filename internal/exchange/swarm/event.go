@@ -60,8 +60,6 @@ type (
 		// Bitswap means that it speaks only bitswap, and the driver translates. It is asked
 		// for leaves, but not for nodes, and swap serves it.
 		Bitswap bool
-		// Resumes means that it speaks version 2.
-		Resumes bool
 	}
 	// PathDepth says how many replies must be written at a time to fill the path to a peer, or 0 if that is unknown.
 	PathDepth struct {

@@ -54,11 +54,7 @@ func (m *Machine) watchShortage(d *dag) {
 		return
 	}
 	s.active = false
-	if slices.ContainsFunc(d.links, func(l *link) bool { return l.r.grant.isChoked() }) {
-		m.alarms.Set(&s.rescan, m.now.Add(graceTime)) // source.PromiseTime may run out
-	} else {
-		m.alarms.Stop(&s.rescan)
-	}
+	m.alarms.Stop(&s.rescan)
 }
 
 // handOver reports the unoffered leaves in a Lack: all of them when the grace time is over, and before that those
@@ -131,13 +127,8 @@ func (m *Machine) unoffered(d *dag) iter.Seq[int] {
 func (m *Machine) isOffered(d *dag, i int) bool {
 	return d.stock.Holders(i) > 0 && slices.ContainsFunc(d.links, func(l *link) bool {
 		r := l.r
-		return m.unchokes(r) && !r.src.IsStalled() && !r.isMute() && l.has.has(i) && (l.mine.state != channelClosed || d.fetch.permits(r.id))
+		return !r.src.IsStalled() && !r.isMute() && l.has.has(i) && (l.mine.state != channelClosed || d.fetch.permits(r.id))
 	})
-}
-
-// unchokes reports whether the peer accepts requests, or is likely to again.
-func (m *Machine) unchokes(r *remote) bool {
-	return !r.grant.isChoked() || m.now.Sub(r.grant.chokedAt) < source.PromiseTime
 }
 
 // expected returns the requested leaves, less those asked of mute peers.
@@ -179,7 +170,7 @@ func (m *Machine) recall(d *dag, r *remote) {
 }
 
 // missing reclaims a leaf that could not be fetched by CID either, as long as new leaves keep appearing in the
-// crowd: one of its peers has a source that we cannot reach, and may be choked there.
+// crowd: one of its peers has a source that we cannot reach, and may have to wait there.
 func (m *Machine) missing(e Missing) {
 	d := m.fetches[e.ID]
 	if d == nil || d.state != dagKnown {

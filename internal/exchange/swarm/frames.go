@@ -79,10 +79,7 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	case frame.Idle:
 		m.liftBars(r)
 	case frame.Allow:
-		if f.Size <= 0 && !r.grant.isChoked() {
-			r.grant.chokedAt = m.now
-		}
-		r.grant.size = f.Size
+		r.allowance = f.Size
 		m.touchLinks(r)
 	default:
 		return false

@@ -2,8 +2,6 @@
 // a DAG's numbered leaves to request from which peer (rarest first), and which to announce. internal/exchange/swap does the same
 // for blocks requested by CID.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
-//
 // It has no I/O, clock or goroutine: a driver feeds it events, with verified blocks, and runs its
 // actions. internal/exchange/frame encodes the frames, and docs/protocols/swarm.md specifies them. Read event.go
 // first, then open.go and choose.go for fetching, and accept.go and serve.go for serving.
@@ -240,14 +238,13 @@ func (e Dropped) apply(m *Machine) {
 }
 
 // acknowledgeDropped says that leaves have arrived, but not that they are here: a seed would tell its user that it may
-// leave. Version 1 has only Got for both.
+// leave. For a bitswap peer, a Got only ends the wants.
 func (m *Machine) acknowledgeDropped(l *link, dropped []int) {
-	if !l.r.resumes {
+	switch {
+	case l.r.bitswap:
 		m.acknowledge(l, rangesOf(dropped))
-		return
-	}
-	for _, i := range dropped {
-		if l.mine.state == channelOpen {
+	case l.mine.state == channelOpen:
+		for _, i := range dropped {
 			m.acknowledgeTail(l, i, block.SizeMax)
 		}
 	}

@@ -34,7 +34,7 @@ func (m *Machine) reviewSlicing(d *dag) {
 	f.hasSliced = true
 	for _, l := range d.links {
 		r := l.r
-		if !r.resumes || len(l.asks) == 0 {
+		if r.bitswap || len(l.asks) == 0 {
 			continue
 		}
 		m.cancelWaiting(l)
@@ -52,19 +52,19 @@ func (d *dag) isWorthSlicing() bool {
 	if d.fetch.unmixed || d.fetch.leafSize <= 2*frame.SliceUnit || len(d.leaves) == 0 {
 		return false
 	}
-	readers := count(d.links, func(l *link) bool { return l.r.resumes && l.theirs.state == channelOpen })
+	readers := count(d.links, func(l *link) bool { return l.theirs.state == channelOpen })
 	return len(d.leaves) <= leavesPerReaderMax*readers && d.isProvable(0)
 }
 
 // isPulled reports whether the peer is, as a rule, asked for slices.
 func (l *link) isPulled() bool {
-	return l.r.resumes && (l.d.fetch.slicing || len(l.d.fetch.tails) > 0)
+	return !l.r.bitswap && (l.d.fetch.slicing || len(l.d.fetch.tails) > 0)
 }
 
 // mayPull reports whether the peer can be asked for slices of a leaf. One that may not have the leaf must not learn how
 // much of it is here.
 func (m *Machine) mayPull(l *link, i int) bool {
-	if !l.r.resumes || l.mine.state != channelOpen {
+	if l.r.bitswap || l.mine.state != channelOpen {
 		return false
 	}
 	if l.d.fetch.tails[i] == nil && !m.mayOpenTail(l.d, i) {

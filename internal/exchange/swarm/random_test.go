@@ -114,7 +114,7 @@ func (c *chaos) someLeaves() []frame.Range {
 }
 
 func (c *chaos) connect(i int) {
-	c.n.Step(swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: c.delay() / 20, Near: c.oneIn(5), Bitswap: i%5 == 3, Resumes: i%5 < 3})
+	c.n.Step(swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: c.delay() / 20, Near: c.oneIn(5), Bitswap: i%5 == 3})
 }
 
 func (c *chaos) mayServe(p peer.ID, name cid.Cid) bool { return c.secret[p] != name }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/multiformats/go-multihash"
+
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
@@ -21,8 +23,10 @@ func TestRatchet(t *testing.T) {
 	distant := func(n int) func(*sim) float64 {
 		return func(s *sim) float64 { return s.distantReaders().flashCrowd(n, 0, 10*mbit).worst }
 	}
-	older := func(every int, run func(*sim) float64) func(*sim) float64 {
-		return func(s *sim) float64 { s.oldEvery = every; return run(s) }
+	whole := func(s *sim) float64 {
+		other := newSimWithHash(t, s.seed, len(s.Leaves), s.Leaves[0].Size(), multihash.BLAKE3)
+		other.CheckEvery = 0
+		return crowd(16, 8, 10*mbit)(other)
 	}
 	for _, c := range []struct {
 		name     string
@@ -38,8 +42,7 @@ func TestRatchet(t *testing.T) {
 		{"16 distant readers, large leaves", 6, 1 << 20, distant(16), 1.598},
 		{"16 distant readers", 2, 256 << 10, distant(16), 1.465},
 		{"12 peers and 4 free riders", 12, 256 << 10, (*sim).besideRiders, 1.384},
-		{"16 peers, whole leaves", 12, 256 << 10, older(1, crowd(16, 8, 10*mbit)), 1.351},
-		{"16 peers, half with whole leaves", 6, 1 << 20, older(2, crowd(16, 8, 10*mbit)), 1.875},
+		{"16 peers, whole leaves", 12, 256 << 10, whole, 1.351},
 	} {
 		got := 0.0
 		for seed := range c.seeds {

@@ -25,7 +25,7 @@ func (m *Machine) shownTail(l *link, i int) int {
 
 // announceTail tells the peer of our tail of a leaf, if its own is shorter.
 func (m *Machine) announceTail(l *link, i int) {
-	if !l.r.resumes || l.theirs.state != channelOpen || l.has.has(i) || l.tails[i] >= l.d.tailLen(i) {
+	if l.theirs.state != channelOpen || l.has.has(i) || l.tails[i] >= l.d.tailLen(i) {
 		return
 	}
 	if tail := m.shownTail(l, i); tail > 0 && !l.r.outbox.isBackedUp() {

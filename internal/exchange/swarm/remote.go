@@ -14,8 +14,7 @@ import (
 // remote is a connected peer.
 type remote struct {
 	id          peer.ID
-	bitswap     bool    // the driver translates for it; it has no nodes to give
-	resumes     bool    // see PeerUp
+	bitswap     bool    // the driver translates for it; it has no nodes, parts or slices to give
 	preferred   bool    // see PeerUp
 	links       []*link // one for each DAG
 	lastChannel uint32
@@ -26,7 +25,7 @@ type remote struct {
 	src        source.Source
 	asked      int // leaves
 	conns      int // over which it may spread them
-	grant      grant
+	allowance  int // bytes that it lets us request at a time
 	timing     timing
 	sliceDelay sliceDelay
 	record     record
@@ -43,16 +42,8 @@ type remote struct {
 // traffic counts bytes of leaves.
 type traffic struct{ in, duplicate, out int64 }
 
-// grant is the allowance that a peer gives our requests.
-type grant struct {
-	size     int       // bytes
-	chokedAt time.Time // when size last fell to zero
-}
-
-func (g grant) isChoked() bool { return g.size <= 0 }
-
 // dividesUplink reports whether the peer divides its uplink among several receivers.
-func (r *remote) dividesUplink() bool { return !r.bitswap && r.grant.size <= upload.AllowStart }
+func (r *remote) dividesUplink() bool { return !r.bitswap && r.allowance <= upload.AllowStart }
 
 // timing measures single leaves. The window's rate also includes our waits for a turn.
 type timing struct {
@@ -91,7 +82,7 @@ func (m *Machine) peerUp(e PeerUp) {
 		r.locate(e)
 		return
 	}
-	r := &remote{id: e.Peer, bitswap: e.Bitswap, grant: grant{size: upload.AllowStart}, probe: probe{epoch: m.now, least: forever}}
+	r := &remote{id: e.Peer, bitswap: e.Bitswap, allowance: upload.AllowStart, probe: probe{epoch: m.now, least: forever}}
 	// Start at random, so that frames left over from an earlier connection match no new channel.
 	r.lastChannel = uint32(m.rng.Int64N(frame.ChannelMax))
 	r.src = source.Make(policy(e.Bitswap), m.o.Appetite)
@@ -110,7 +101,7 @@ func (m *Machine) peerUp(e PeerUp) {
 // locate records how far away the peer is.
 func (r *remote) locate(e PeerUp) {
 	r.src.Near, r.up.Near = e.Near, e.Near
-	r.conns, r.preferred, r.resumes = e.Conns, e.Preferred, e.Resumes
+	r.conns, r.preferred = e.Conns, e.Preferred
 	r.src.Window.RoundTrip(e.RTT)
 	r.up.RTT = r.rtt()
 }
@@ -164,8 +155,8 @@ type PeerStats struct {
 	RTT      time.Duration `json:"rtt"`
 	Asked    int           `json:"asked"`  // bytes that are asked of it
 	Queued   int           `json:"queued"` // bytes that it waits for
-	Chokes   bool          `json:"chokes"` // it chokes us
-	Choked   bool          `json:"choked"` // always false, since we choke no peer
+	Chokes   bool          `json:"chokes"` // always false
+	Choked   bool          `json:"choked"` // always false
 	Stalled  bool          `json:"stalled"`
 }
 
@@ -176,7 +167,7 @@ func (m *Machine) Table() []PeerStats {
 		t[i] = PeerStats{
 			Peer: r.id, BytesIn: r.traffic.in, BytesDup: r.traffic.duplicate, BytesOut: r.traffic.out,
 			Rate: r.src.Window.Rate, RTT: r.rtt(), Asked: r.src.Pending, Queued: r.up.Queued(),
-			Chokes: r.grant.isChoked(), Stalled: r.src.IsStalled(),
+			Stalled: r.src.IsStalled(),
 		}
 	}
 	return t

@@ -41,7 +41,7 @@ func (m *Machine) noteHead(r *remote, e Receiving) {
 // resumeOffset returns the offset from which to ask the peer for a leaf. A peer that may not have the leaf neither
 // builds on the bytes of others nor they on its: the outcome would confirm its guess at a part.
 func (m *Machine) resumeOffset(l *link, i int) int {
-	if !l.r.resumes {
+	if l.r.bitswap {
 		return 0
 	}
 	mayHave := func(id peer.ID) bool { return m.o.MayServe == nil || m.o.MayServe(id, l.d.leaves[i]) }

@@ -120,7 +120,7 @@ func (m *Machine) Covers(id uint64, p peer.ID, c cid.Cid) bool {
 	case l.mine.peer == peerUnheard && m.now.Sub(l.mine.activeAt) < r.src.IdleTimeout(): // its Have follows the nodes
 		return true
 	}
-	return l.owes(i) || (l.has.has(i) && m.unchokes(r))
+	return l.owes(i) || l.has.has(i)
 }
 
 // isDue reports whether a leaf is needed, and is or may be requested.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
@@ -22,13 +23,13 @@ const (
 type sim struct {
 	*exchangetest.Network
 	*exchangetest.File
-	t        testing.TB
-	root     cid.Cid
-	nodes    []*node
-	down     float64 // bytes/s of each new node; 0 is unlimited
-	reads    bool    // new nodes read the leaves in order
-	oldEvery int     // every so many new nodes speak only version 1; 0 is none
-	tcp      bool    // their connections have a slow start
+	t     testing.TB
+	seed  uint64
+	root  cid.Cid
+	nodes []*node
+	down  float64 // bytes/s of each new node; 0 is unlimited
+	reads bool    // new nodes read the leaves in order
+	tcp   bool    // their connections have a slow start
 }
 
 // node is a simulated node, and what its machine has done.
@@ -44,20 +45,25 @@ type node struct {
 
 // newSim makes a DAG of n leaves. Invariants are checked only if they are few.
 func newSim(t testing.TB, seed uint64, n, size int) *sim {
+	return newSimWithHash(t, seed, n, size, multihash.SHA2_256)
+}
+
+// newSimWithHash is newSim with a hash function. With any but SHA-256, leaves travel whole.
+func newSimWithHash(t testing.TB, seed uint64, n, size int, hash uint64) *sim {
 	w := exchangetest.New(seed)
+	w.Hash = hash
 	w.OnError = func(err error) { t.Fatal(err) }
 	w.CheckEvery = testbed.Size(8, 1)
 	if n > 64 {
 		w.CheckEvery = 0
 	}
 	f := w.File(1000, n*size, size)
-	return &sim{Network: w, File: f, t: t, root: f.Root.Cid()}
+	return &sim{Network: w, File: f, t: t, seed: seed, root: f.Root.Cid()}
 }
 
 func (s *sim) node(rtt time.Duration, up float64) *node {
 	line := exchangetest.Line{RTT: rtt, Up: up, Down: s.down, PieceSize: 16 << 10, SocketSize: 256 << 10, SlowStart: s.tcp}
 	n := &node{Node: s.Add(exchangetest.Options{Line: line, Protocols: exchangetest.SwarmOnly}), s: s, reads: s.reads}
-	n.Version1 = s.oldEvery > 0 && (n.Number+1)%s.oldEvery == 0
 	n.Do = n.watch
 	s.nodes = append(s.nodes, n)
 	return n

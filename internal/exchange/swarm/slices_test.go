@@ -7,6 +7,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
@@ -17,7 +18,11 @@ import (
 
 // smallCrowd returns a seed of six large leaves and eight readers, not yet connected.
 func smallCrowd(t *testing.T, seed uint64) *sim {
-	s := newSim(t, seed, 6, 1<<20)
+	return smallCrowdWithHash(t, seed, multihash.SHA2_256)
+}
+
+func smallCrowdWithHash(t *testing.T, seed, hash uint64) *sim {
+	s := newSimWithHash(t, seed, 6, 1<<20, hash)
 	s.CheckEvery = 64
 	for range 9 {
 		s.node(50*ms, 10*mbit)
@@ -169,15 +174,14 @@ func TestCrowdsOnBadLines(t *testing.T) {
 		"round trips of 3 s": func(n *node) { n.RTT = 3 * time.Second },
 	} {
 		t.Run(name, func(t *testing.T) {
-			run := func(version1 bool) time.Duration {
-				s := smallCrowd(t, 1)
+			run := func(hash uint64) time.Duration {
+				s := smallCrowdWithHash(t, 1, hash)
 				for _, n := range s.nodes {
 					set(n)
-					n.Version1 = version1
 				}
 				return s.fetchAll()
 			}
-			whole, sliced := run(true), run(false)
+			whole, sliced := run(multihash.BLAKE3), run(multihash.SHA2_256)
 			t.Logf("%.2f times the time with whole leaves", sliced.Seconds()/whole.Seconds())
 			if sliced > whole {
 				t.Errorf("the crowd took %v with slices, and %v with whole leaves", sliced, whole)

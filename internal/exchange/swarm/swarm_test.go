@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 )
 
 // TestOneSeed: a file from one peer takes what its line allows.
@@ -40,9 +41,8 @@ func TestOneSeed(t *testing.T) {
 	}
 }
 
-// TestChokedForEver: a peer that has a leaf, and lets nobody ask, is not waited for longer than
-// one that serves a crowd may need.
-func TestChokedForEver(t *testing.T) {
+// A peer that has a leaf, allows no bytes and sends none is not waited for longer than one that serves a crowd may need.
+func TestAllowanceOfNothing(t *testing.T) {
 	m, began := swarm.New(swarm.Options{}), time.Unix(0, 0)
 	root := cidOf(1)
 	var channel uint32
@@ -77,7 +77,7 @@ func TestChokedForEver(t *testing.T) {
 			step(swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Allow{}}})
 		}
 	}
-	if took := lacks.Sub(began); lacks.IsZero() || took < 30*time.Second || took > 45*time.Second {
+	if took := lacks.Sub(began); lacks.IsZero() || took < upload.WaitMax || took > 45*time.Second {
 		t.Errorf("the leaf is asked for elsewhere after %v", took)
 	}
 }
@@ -116,9 +116,9 @@ func saysAndLacks(reason frame.MissReason, crowd bool) (asked int, took time.Dur
 					switch f := f.(type) {
 					case frame.Open:
 						channels[a.Peer] = f.Channel
-					case frame.Request:
+					case frame.Request, frame.Pull:
 						asked++
-						say = append(say, frame.Miss{Channel: f.Channel, Reason: reason, Ranges: one})
+						say = append(say, frame.Miss{Channel: channels[a.Peer], Reason: reason, Ranges: one})
 					}
 				}
 			}

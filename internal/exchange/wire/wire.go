@@ -1,7 +1,5 @@
 // Package wire is the wire format of bitswap.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/exchange].
-//
 // A Reader decodes a stream into Messages under limits, and a Writer encodes them. Neither hashes
 // or copies block bytes: a decoded block is a slice of its message's buffer.
 //

@@ -33,7 +33,7 @@ func (t *Tap) schemaOf(protocol string) schema {
 		return t.gossipsub
 	case strings.HasPrefix(protocol, "/ipfs/bitswap"):
 		return t.bitswap
-	case protocol == frame.Protocol, protocol == frame.Protocol2:
+	case protocol == frame.Protocol:
 		return schema{frames: true}
 	case strings.HasPrefix(protocol, "/ipfs/id/"):
 		return schema{name: always("identify")}

@@ -1,8 +1,7 @@
 // Package prompt lets kad-dht's reprovider close without hanging, and usually
 // without waiting.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/dht], which has a
-// reprovider of its own. Only the simulator's model of Kubo still runs kad-dht's.
+// Only the simulator's model of Kubo runs that reprovider.
 //
 // The reprovider sleeps after any router error, even that of being closed, while its Close
 // waits for a mutex. That deadlocks in virtual time, which does not advance while a goroutine
