@@ -76,7 +76,7 @@ func (d *DHT) saveBook(ctx context.Context) error {
 func (d *DHT) maintainBook(ctx context.Context, _ *core) {
 	added, saved := d.book.Added(), time.Now()
 	for ctx.Err() == nil {
-		backoff.Sleep(ctx, d.o.SnapshotInterval)
+		backoff.Sleep(ctx, d.o.snapshotInterval)
 		if bookNewsShare*(d.book.Added()-added) <= d.book.Len() && time.Since(saved) < bookSaveInterval && ctx.Err() == nil {
 			continue
 		}

@@ -114,12 +114,6 @@ type Options struct {
 	// Store holds the journal, other peers' records, the routing table and the address book. Its
 	// Sync must make writes durable. nil means memory.
 	Store ds.Batching
-	// ReprovideInterval is how often provider records are republished. Zero means 22 h; records
-	// expire after 48 h, so a longer interval leaves gaps.
-	ReprovideInterval time.Duration
-	// SnapshotInterval is how often the routing table is saved when it has
-	// changed. Zero means 30 s.
-	SnapshotInterval time.Duration
 	// Refuse reports whether a peer is banned from the routing table and from lookups. It must not
 	// block. nil bans no peer.
 	Refuse func(peer.ID) bool
@@ -131,6 +125,10 @@ type Options struct {
 	BehindRouter func() bool
 	// Logger receives background events. nil discards them.
 	Logger *slog.Logger
+
+	// Only tests set the following.
+	reprovideInterval time.Duration // between renewals of provider records; zero means 22 h
+	snapshotInterval  time.Duration // between saves of a changed routing table; zero means 30 s
 }
 
 // DHT is a node's membership in one network. Lookups need Run; the journal works without it.
@@ -184,11 +182,11 @@ func New(h host.Host, o Options) (*DHT, error) {
 	if o.Store == nil {
 		o.Store = dssync.MutexWrap(ds.NewMapDatastore())
 	}
-	if o.ReprovideInterval <= 0 {
-		o.ReprovideInterval = amino.DefaultReprovideInterval
+	if o.reprovideInterval <= 0 {
+		o.reprovideInterval = amino.DefaultReprovideInterval
 	}
-	if o.SnapshotInterval <= 0 {
-		o.SnapshotInterval = snapshotInterval
+	if o.snapshotInterval <= 0 {
+		o.snapshotInterval = snapshotInterval
 	}
 	if o.Refuse == nil {
 		o.Refuse = func(peer.ID) bool { return false }

@@ -295,9 +295,6 @@ func TestRunTwiceAndAgain(t *testing.T) {
 	if _, err := d.FindPeer(t.Context(), n.host.ID()); !errors.Is(err, dht.ErrNoPeers) {
 		t.Errorf("lookup when stopped: %v", err)
 	}
-	if err := d.WaitPeers(t.Context()); !errors.Is(err, dht.ErrNoPeers) {
-		t.Errorf("wait when stopped: %v", err)
-	}
 }
 
 func TestMDNSEndsWithItsContext(t *testing.T) {

@@ -169,3 +169,21 @@ func (d *DHT) NamedIn(answer *pb.Message) []peer.AddrInfo {
 	c, _ := d.gate.peek()
 	return d.namedIn(c, answer)
 }
+
+// The errors of damaged stored data.
+type (
+	EntryError    = entryError
+	SnapshotError = snapshotError
+)
+
+// WithReprovideInterval sets how often provider records are renewed.
+func (o Options) WithReprovideInterval(d time.Duration) Options {
+	o.reprovideInterval = d
+	return o
+}
+
+// WithSnapshotInterval sets how often a changed routing table is saved.
+func (o Options) WithSnapshotInterval(d time.Duration) Options {
+	o.snapshotInterval = d
+	return o
+}

@@ -35,7 +35,7 @@ func (d *DHT) Health() Health {
 	table := c.RoutingTable().ListPeers()
 	return Health{
 		TableSize: len(table), TableKept: d.contacts.countOld(table),
-		NetworkSize: d.census.size(), Crowded: d.crowded.list(2 * d.o.ReprovideInterval),
+		NetworkSize: d.census.size(), Crowded: d.crowded.list(2 * d.o.reprovideInterval),
 	}
 }
 

@@ -80,7 +80,7 @@ const settleTime = 4 * time.Minute
 
 // home starts a node behind a router.
 func (l *lab) home(ctx context.Context, by *standIn) (*labNode, *router) {
-	return l.homeWith(ctx, dht.Options{Bootstrap: []peer.AddrInfo{by.info()}, ReprovideInterval: 3 * time.Hour})
+	return l.homeWith(ctx, dht.Options{Bootstrap: []peer.AddrInfo{by.info()}}.WithReprovideInterval(3*time.Hour))
 }
 
 func (l *lab) homeWith(ctx context.Context, o dht.Options) (*labNode, *router) {

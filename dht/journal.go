@@ -47,13 +47,13 @@ const (
 	scanMax = 8192
 )
 
-// EntryError describes an unreadable journal entry.
-type EntryError struct {
+// entryError describes an unreadable journal entry.
+type entryError struct {
 	Key  string
 	What string
 }
 
-func (e *EntryError) Error() string {
+func (e *entryError) Error() string {
 	return fmt.Sprintf("read provider journal entry %s: %s", e.Key, e.What)
 }
 
@@ -103,7 +103,7 @@ func encodeDone(e entry) []byte {
 
 func decodeDone(key string, b []byte) (entry, error) {
 	if len(b) < doneHeaderSize {
-		return entry{}, &EntryError{key, "truncated"}
+		return entry{}, &entryError{key, "truncated"}
 	}
 	e, err := decodeTodo(key, b[doneHeaderSize:])
 	e.at = time.Unix(int64(binary.BigEndian.Uint64(b)), 0)
@@ -114,7 +114,7 @@ func decodeDone(key string, b []byte) (entry, error) {
 func decodeTodo(key string, b []byte) (entry, error) {
 	hash, err := multihash.Cast(b)
 	if err != nil {
-		return entry{}, &EntryError{key, err.Error()}
+		return entry{}, &entryError{key, err.Error()}
 	}
 	return entry{hash: hash}, nil
 }

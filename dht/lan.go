@@ -103,7 +103,7 @@ func (j *journal) copyFrom(ctx context.Context, other *journal) error {
 	var page []multihash.Multihash
 	for _, entries := range []entries{other.pending(ctx), other.provided(ctx, journalDone)} {
 		for e, err := range entries {
-			if errors.As(err, new(*EntryError)) {
+			if errors.As(err, new(*entryError)) {
 				continue // the backlog reports it
 			}
 			if err = cmp.Or(err, ctx.Err()); err != nil {

@@ -81,14 +81,3 @@ func (d *DHT) admit(ctx context.Context, lookup func(context.Context, *core) err
 	}
 	return err
 }
-
-// WaitPeers blocks until the routing table has a peer or ctx ends. It returns [ErrNoPeers] at
-// once if the DHT is not running.
-func (d *DHT) WaitPeers(ctx context.Context) error {
-	ctx, _, leave, err := d.gate.enter(ctx)
-	if err != nil {
-		return err
-	}
-	defer leave()
-	return poll(ctx, func() bool { return d.primary().tableSize() > 0 })
-}

@@ -39,7 +39,7 @@ func TestServerThatEchoes(t *testing.T) {
 				}
 			}
 		})
-		n := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{info}, ReprovideInterval: interval, OnFault: func(peer.ID, dht.FaultKind) { faults.Add(1) }})
+		n := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{info}, OnFault: func(peer.ID, dht.FaultKind) { faults.Add(1) }}.WithReprovideInterval(interval))
 		time.Sleep(time.Second)
 		var cids []cid.Cid
 		for i := range count {

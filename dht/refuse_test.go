@@ -61,7 +61,7 @@ func TestDroppedPeerIsForgotten(t *testing.T) {
 	p := nodes[3].host.ID()
 	store, memory := newStore(), must.Get(pstoremem.NewPeerstore())
 	peers := watchedPeerstore{memory, memory, p, make(chan func(), 1)}
-	o := dht.Options{Store: store, SnapshotInterval: 10 * time.Millisecond, Bootstrap: []peerInfo{nodes[0].info()}}
+	o := dht.Options{Store: store, Bootstrap: []peerInfo{nodes[0].info()}}.WithSnapshotInterval(10 * time.Millisecond)
 	n := startWith(t, o, libp2p.Peerstore(peers))
 	saved := func() int {
 		b, err := store.Get(t.Context(), dsKey("/table/p2pnode"))

@@ -75,7 +75,7 @@ func TestCrowdedRegion(t *testing.T) {
 		}
 		nodes := l.growFrom(keys)
 		c := cidOf(t, "what some want nobody to find")
-		early := l.start(nil, dht.Options{ReprovideInterval: 20 * time.Minute, Bootstrap: []peer.AddrInfo{nodes[0].info()}})
+		early := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{nodes[0].info()}}.WithReprovideInterval(20*time.Minute))
 		time.Sleep(time.Minute)
 		if err := early.Provide(t.Context(), c); err != nil {
 			t.Fatal(err)
@@ -182,7 +182,7 @@ func TestCrowdAmongManyRecords(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
 		const interval = 10 * time.Minute
 		nodes := l.grow(50)
-		owner := l.start(nil, dht.Options{ReprovideInterval: interval, Bootstrap: []peer.AddrInfo{nodes[0].info()}})
+		owner := l.start(nil, dht.Options{Bootstrap: []peer.AddrInfo{nodes[0].info()}}.WithReprovideInterval(interval))
 		time.Sleep(time.Minute)
 		var all []cidCid
 		for i := range 100 {

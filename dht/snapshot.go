@@ -29,10 +29,10 @@ const (
 	snapshotVersion = 1
 )
 
-// SnapshotError describes an unusable routing-table snapshot.
-type SnapshotError struct{ What string }
+// snapshotError describes an unusable routing-table snapshot.
+type snapshotError struct{ What string }
 
-func (e *SnapshotError) Error() string {
+func (e *snapshotError) Error() string {
 	return "read routing-table snapshot: " + e.What
 }
 
@@ -87,13 +87,13 @@ func addrStrings(addrs []ma.Multiaddr) []string {
 func decodeSnapshot(b []byte) (snapshot, error) {
 	var s snapshot
 	if len(b) > snapshotSizeMax {
-		return s, &SnapshotError{fmt.Sprintf("%d bytes, more than %d", len(b), snapshotSizeMax)}
+		return s, &snapshotError{fmt.Sprintf("%d bytes, more than %d", len(b), snapshotSizeMax)}
 	}
 	if err := json.Unmarshal(b, &s); err != nil {
-		return snapshot{}, &SnapshotError{err.Error()}
+		return snapshot{}, &snapshotError{err.Error()}
 	}
 	if s.Version != snapshotVersion {
-		return snapshot{}, &SnapshotError{fmt.Sprintf("unknown version %d", s.Version)}
+		return snapshot{}, &snapshotError{fmt.Sprintf("unknown version %d", s.Version)}
 	}
 	s.Peers = slices.DeleteFunc(s.Peers, func(p knownPeer) bool {
 		return p.ID.Validate() != nil || len(p.Addrs) == 0

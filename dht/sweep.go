@@ -54,7 +54,7 @@ type sweeper struct {
 
 // sweep renews the journal's published records until ctx ends.
 func (d *DHT) sweep(ctx context.Context, c *core) {
-	s := sweeper{dht: d, core: c, interval: d.o.ReprovideInterval}
+	s := sweeper{dht: d, core: c, interval: d.o.reprovideInterval}
 	var err error
 	s.joined, err = d.journal.joinNetwork(ctx, d.recordSpace(), d.created)
 	if err != nil && ctx.Err() == nil {
@@ -192,7 +192,7 @@ func (s *sweeper) renew(ctx context.Context, tree subtree, turn time.Time) bool 
 		}
 		if err != nil {
 			d.log.Warn("read provider journal", "error", err)
-			if !errors.As(err, new(*EntryError)) {
+			if !errors.As(err, new(*entryError)) {
 				return false
 			}
 		} else if s.isDue(e.at, turn) {

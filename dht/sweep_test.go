@@ -13,7 +13,7 @@ import (
 func TestRecordsAreSentAgain(t *testing.T) {
 	interval := 2 * time.Second
 	store := newStore()
-	owner := start(t, dht.Options{ReprovideInterval: interval, Store: store})
+	owner := start(t, dht.Options{Store: store}.WithReprovideInterval(interval))
 	swarm(t, 2, dht.Options{Bootstrap: []peerInfo{owner.info()}})
 	c := cidOf(t, "kept alive")
 	if err := owner.Provide(t.Context(), c); err != nil {
@@ -24,7 +24,7 @@ func TestRecordsAreSentAgain(t *testing.T) {
 	testbed.Await(t, deadline, "record", func() bool { return late.HasRecord(t.Context(), c.Hash()) })
 
 	owner.stop()
-	again := start(t, dht.Options{ReprovideInterval: interval, Store: store, Bootstrap: []peerInfo{late.info()}})
+	again := start(t, dht.Options{Store: store, Bootstrap: []peerInfo{late.info()}}.WithReprovideInterval(interval))
 	last := start(t, dht.Options{Bootstrap: []peerInfo{late.info()}})
 	testbed.Await(t, deadline, "record after a restart", func() bool { return last.HasRecord(t.Context(), c.Hash()) })
 	if s := again.Stats(); s.Provided != 1 || s.Pending != 0 {

@@ -74,7 +74,7 @@ func TestSybilsCameFirst(t *testing.T) {
 			}
 			inLab(t, func(t *testing.T, l *lab) {
 				const interval = 10 * time.Minute
-				o := dht.Options{ReprovideInterval: interval}
+				o := dht.Options{}.WithReprovideInterval(interval)
 				var nodes []*labNode
 				join := func() *labNode {
 					nodes = append(nodes, l.run(l.hostAt(netip.MustParseAddr(fmt.Sprintf(c.honest, len(nodes))), nil), o))

@@ -53,7 +53,7 @@ func (d *DHT) saveTable(ctx context.Context, c *core) {
 		saved, refreshed, savedAt = ids, last, time.Now()
 	}
 
-	for wait := min(snapshotFirst, d.o.SnapshotInterval); backoff.Sleep(ctx, wait); wait = d.o.SnapshotInterval {
+	for wait := min(snapshotFirst, d.o.snapshotInterval); backoff.Sleep(ctx, wait); wait = d.o.snapshotInterval {
 		save()
 	}
 	save()

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/base/memsize"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/exchange/flow"
 	"github.com/p2pnode/p2pnode/internal/exchange/swap"
@@ -72,7 +73,7 @@ type driver struct {
 // limits, since they share the node's link.
 func newDriver(x *Exchange) *driver {
 	pace, appetite := new(flow.Pace), new(flow.Appetite)
-	uploads := upload.New(upload.Options{Pace: pace, WritingSizeMax: x.o.ServingSizeMax})
+	uploads := upload.New(upload.Options{Pace: pace, WritingSizeMax: int(memsize.Fit(servingSizeMax))})
 	swarms := swarm.New(swarm.Options{
 		Seed: x.newSeed(), Uploads: uploads, Appetite: appetite, MayServe: x.o.MayServe, Outsider: x.o.Outsider, Clearance: x.clearance(), Path: x.path,
 	})

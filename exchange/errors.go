@@ -16,7 +16,7 @@ import (
 // Phase is the stage at which a fetch failed.
 type Phase = swap.Phase
 
-// The phases. See internal/exchange/swap.
+// The phases.
 const (
 	PhaseNoPeers     = swap.PhaseNoPeers
 	PhaseNoProviders = swap.PhaseNoProviders
@@ -25,10 +25,13 @@ const (
 	PhaseStalled     = swap.PhaseStalled
 )
 
+// Reason holds the phase of a failed fetch, and the counts of its providers and requests.
+type Reason = swap.Reason
+
 // NotFoundError describes a failed fetch and the attempts that were made. It matches [block.ErrNotFound].
 type NotFoundError struct {
 	Cid    cid.Cid
-	Reason swap.Reason
+	Reason Reason
 	Alone  bool           // no peer was connected
 	Search error          // the last provider search's error, if Alone
 	Own    []ma.Multiaddr // local addresses, which show whether this node is behind NAT too
@@ -44,9 +47,6 @@ func (e *NotFoundError) Providers() int { return e.Reason.Providers }
 
 // Undialable returns the number of unreachable providers.
 func (e *NotFoundError) Undialable() int { return e.Reason.Undialable }
-
-// PeersAsked returns the number of peers asked.
-func (e *NotFoundError) PeersAsked() int { return e.Reason.Asked }
 
 // Private reports whether a provider was unreachable behind NAT: it has only private addresses
 // and no relay reservation.

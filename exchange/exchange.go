@@ -142,19 +142,14 @@ type Options struct {
 	OnSend SendObserver
 	// Logger receives events for operators. Default: discarded.
 	Logger *slog.Logger
-	// UnsavedSizeMax is the bytes of fetched blocks that may await the store before reading from
-	// peers pauses. Default 16 MiB, plus 1 MiB for every two blocks that the CPU hashes at once;
-	// minimum 8 MiB.
-	UnsavedSizeMax int64
-	// ServingSizeMax limits the bytes of replies in flight. A write that has timed out counts only
-	// against peers that have lost a reply. Default 64 MiB.
-	ServingSizeMax int
-	// DialsMax limits concurrent dials to providers. Default 64, so that providers which have left delay no live one.
-	DialsMax int
 	// Limits are the initial bandwidth limits: see SetLimits. Default: unlimited.
 	Limits Limits
 	// LimitLAN applies the limits to near peers too. Default: they are exempt.
 	LimitLAN bool
+
+	// unsavedSizeMax is the bytes of fetched blocks that may await the store before reading from peers pauses. It is
+	// 16 MiB, plus 1 MiB for every two blocks that the CPU hashes at once; tests lower it.
+	unsavedSizeMax int64
 }
 
 // Exchange fetches and serves blocks while Run runs.
@@ -219,16 +214,10 @@ func New(h host.Host, o Options) *Exchange {
 	if o.Score == nil {
 		o.Score = func(peer.ID) float64 { return 0 }
 	}
-	if o.UnsavedSizeMax <= 0 {
-		o.UnsavedSizeMax = memsize.Fit(16<<20 + int64(block.BatchSize()/2)<<20)
+	if o.unsavedSizeMax <= 0 {
+		o.unsavedSizeMax = memsize.Fit(16<<20 + int64(block.BatchSize()/2)<<20)
 	}
-	if o.ServingSizeMax <= 0 {
-		o.ServingSizeMax = int(memsize.Fit(64 << 20))
-	}
-	o.UnsavedSizeMax = max(o.UnsavedSizeMax, 2*wire.MessageSizeMax)
-	if o.DialsMax <= 0 {
-		o.DialsMax = 64
-	}
+	o.unsavedSizeMax = max(o.unsavedSizeMax, 2*wire.MessageSizeMax)
 
 	return &Exchange{
 		host:         h,
@@ -238,8 +227,8 @@ func New(h host.Host, o Options) *Exchange {
 		newSeed:      rand.Uint64,
 		inputs:       make(chan any, inputsMax),
 		stopped:      make(chan struct{}),
-		unsaved:      semaphore.NewWeighted(o.UnsavedSizeMax),
-		dials:        semaphore.NewWeighted(int64(o.DialsMax)),
+		unsaved:      semaphore.NewWeighted(o.unsavedSizeMax),
+		dials:        semaphore.NewWeighted(dialsMax),
 		gathering:    semaphore.NewWeighted(1),
 		hashes:       make(chan hashJob, block.BatchSize()-1),
 		states:       newStateCache(),

@@ -17,3 +17,9 @@ func (x *Exchange) Rejoin(ctx context.Context, p peer.ID) {
 		d.later(func() { d.refresh(ctx, p) })
 	})
 }
+
+// WithUnsavedSizeMax sets how many bytes may await the store.
+func (o Options) WithUnsavedSizeMax(size int64) Options {
+	o.unsavedSizeMax = size
+	return o
+}

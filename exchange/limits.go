@@ -46,6 +46,12 @@ const (
 	// rejoinDelay is how long a member is left alone after its control stream broke.
 	rejoinDelay = time.Second
 
+	// servingSizeMax limits the bytes of replies in flight. A write that has timed out counts only against peers that
+	// have lost a reply.
+	servingSizeMax = 64 << 20
+	// dialsMax limits concurrent dials to providers. It is high, so that providers which have left delay no live one.
+	dialsMax = 64
+
 	dialTime  = 15 * time.Second
 	findTime  = 45 * time.Second // for one search for providers
 	flushTime = 10 * time.Second // for storing the queued blocks when Run ends

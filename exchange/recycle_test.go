@@ -64,7 +64,7 @@ func TestRecycling(t *testing.T) {
 			store := &copyingStore{Store: blockstore.NewMem(), buffers: make(map[*byte]bool)}
 			seed, h := loopback(t), loopback(t)
 			run(t, seed, exchange.Options{Store: source, Links: linksOf})
-			x := run(t, h, exchange.Options{Store: store, StoreCopies: copies, Links: linksOf, UnsavedSizeMax: 8 << 20})
+			x := run(t, h, exchange.Options{Store: store, StoreCopies: copies, Links: linksOf}.WithUnsavedSizeMax(8<<20))
 			store.onPut = func(c cid.Cid) {
 				if store.puts%keptEvery == 0 {
 					b, _ := x.Unsaved(c)

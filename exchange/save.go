@@ -126,10 +126,10 @@ func (x *Exchange) Unsaved(c cid.Cid) (block.Block, bool) {
 // Flush waits until every block returned so far is stored or has failed to be. Reading from
 // peers pauses meanwhile.
 func (x *Exchange) Flush(ctx context.Context) error {
-	if err := x.unsaved.Acquire(ctx, x.o.UnsavedSizeMax); err != nil {
+	if err := x.unsaved.Acquire(ctx, x.o.unsavedSizeMax); err != nil {
 		return fmt.Errorf("flush exchange: %w", err)
 	}
-	x.unsaved.Release(x.o.UnsavedSizeMax)
+	x.unsaved.Release(x.o.unsavedSizeMax)
 	return nil
 }
 

@@ -80,7 +80,7 @@ func TestSlowStoreHoldsBackReading(t *testing.T) {
 	cids := fill(t, seedStore, 40, 1<<20)
 	seed, h := loopback(t), loopback(t)
 	run(t, seed, exchange.Options{Store: seedStore})
-	x := run(t, h, exchange.Options{Store: store, UnsavedSizeMax: 8 << 20})
+	x := run(t, h, exchange.Options{Store: store}.WithUnsavedSizeMax(8<<20))
 	connect(t, h, seed)
 	done := make(chan struct{})
 	go func() {
