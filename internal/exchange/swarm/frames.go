@@ -58,7 +58,7 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	case frame.Cancel:
 		return r.onTheirs(f.Channel, func(l *link) bool { m.handleCancel(l, f.Ranges); return true })
 	case frame.Got:
-		return r.onTheirs(f.Channel, func(l *link) bool { return m.announced(l, f.Ranges) })
+		return r.onTheirs(f.Channel, func(l *link) bool { m.announced(l, f.Ranges); return true })
 	case frame.Close:
 		if l := r.byTheirs(f.Channel); l != nil { // also one that we have not answered yet
 			m.forgetTheirs(l)
@@ -67,7 +67,7 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 		m.reopenIfInvited(r, f.Channel)
 		return r.onMine(f.Channel, func(l *link) bool { return m.handleHave(l, f.Ranges) })
 	case frame.HaveTail:
-		return r.onMine(f.Channel, func(l *link) bool { return m.handleHaveTail(l, f) })
+		return r.onMine(f.Channel, func(l *link) bool { m.handleHaveTail(l, f); return true })
 	case frame.Miss:
 		return r.onMine(f.Channel, func(l *link) bool { m.handleMiss(l, f); return true })
 	case frame.End:
@@ -108,7 +108,8 @@ func (m *Machine) handleHave(l *link, list []frame.Range) bool {
 	m.becomeOpen(l)
 	if l.d.state == dagKnown {
 		m.seekLeaves(l.d) // now that it is shared, bitswap peers qualify
-		return m.announced(l, list)
+		m.announced(l, list)
+		return true
 	}
 	if l.mine.nodes != nodesUnasked && len(list) == 0 && l.d.state == dagAsked {
 		l.mine.nodes = nodesDeferred

@@ -195,12 +195,12 @@ func (l *link) isBelieved(i int) bool {
 	return l.denials[i] < denialsMax && l.r.record.denials <= denialsMax+l.r.src.Blocks()
 }
 
-// addLeaves records that the peer has leaves. It returns false if the DAG has no such leaves.
-func (m *Machine) addLeaves(l *link, list []frame.Range) bool {
+// addLeaves records that the peer has leaves. It ignores those that we do not count: see numbering.go.
+func (m *Machine) addLeaves(l *link, list []frame.Range) {
 	d, gained := l.d, false
 	for _, r := range list {
 		if r.First+r.Count > len(d.leaves) {
-			return false
+			break
 		}
 		for i := r.First; i < r.First+r.Count; i++ {
 			if !l.has.has(i) && l.isBelieved(i) {
@@ -213,7 +213,6 @@ func (m *Machine) addLeaves(l *link, list []frame.Range) bool {
 		d.fetch.shortage.gainedAt = m.now
 		m.touch(d)
 	}
-	return true
 }
 
 func (l *link) addLeaf(now time.Time, i int) {

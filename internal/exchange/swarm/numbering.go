@@ -11,7 +11,8 @@ import (
 // This file makes both ends of a channel mean the same leaf by a number.
 //
 // The sender of the nodes can call a node a leaf, or the reverse, and so shift the numbers of its victim. An honest
-// seed's leaves would then fail their hashes, and the victim would ban it.
+// seed's leaves would then fail their hashes, and the victim would ban it. Announcements come before the two have
+// compared their numbers, so one that names a leaf beyond our count is no fault.
 
 // numbering identifies the order of a DAG's leaves.
 type numbering = [sha256.Size]byte

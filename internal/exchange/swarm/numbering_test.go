@@ -1,6 +1,7 @@
 package swarm_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -55,5 +56,23 @@ func TestFalseNumbersGetNoHonestSeedBanned(t *testing.T) {
 	s.connect(seed, victim)
 	if !s.Run(time.Minute, func() bool { return ended }) {
 		t.Error("the seed has not ended the channel")
+	}
+}
+
+// The sender of the nodes may have hidden leaves, so a peer that announces more than we count may be the honest one.
+func TestAnnouncedLeavesBeyondOursAreNoFault(t *testing.T) {
+	var out strings.Builder
+	p := play(t, &out, "store none 2", "up ann bob", "fetch", "ann nodes", "bob open")
+	beyond := []frame.Range{{Count: 16}}
+	for _, f := range []frame.Frame{
+		frame.Have{Channel: p.channels["bob"], Ranges: beyond},
+		frame.HaveTail{Channel: p.channels["bob"], Number: 15, Tail: frame.SliceUnit},
+		frame.Got{Channel: 1, Ranges: beyond},
+	} {
+		out.Reset()
+		p.step(swarm.Frames{Peer: "bob", Frames: []frame.Frame{f}})
+		if strings.Contains(out.String(), "report") {
+			t.Errorf("after a %T: %s", f, &out)
+		}
 	}
 }

@@ -42,14 +42,12 @@ func (m *Machine) announceTails(l *link) {
 	}
 }
 
-// handleHaveTail records a peer's tail. It returns false if the DAG has no such leaf.
-func (m *Machine) handleHaveTail(l *link, f frame.HaveTail) bool {
+// handleHaveTail records a peer's tail of a leaf that we count. Until the leaves are known it is dropped, since the peer's
+// next slice brings another.
+func (m *Machine) handleHaveTail(l *link, f frame.HaveTail) {
 	d, i := l.d, f.Number
-	if d.state != dagKnown {
-		return true // the peer's next slice brings another
-	}
-	if i >= len(d.leaves) {
-		return false
+	if d.state != dagKnown || i >= len(d.leaves) {
+		return
 	}
 
 	hasRoom := l.tails[i] > 0 || len(l.tails) < 2*tailsMax
@@ -61,7 +59,6 @@ func (m *Machine) handleHaveTail(l *link, f frame.HaveTail) bool {
 			m.touch(d)
 		}
 	}
-	return true
 }
 
 // handleGotTail settles our slices. It also shows that the peer which got the leaf first has passed it on.

@@ -133,15 +133,11 @@ func (m *Machine) miss(l *link, reason frame.MissReason, numbers []int) {
 	}
 }
 
-// announced handles the leaves of a Have or a Got, which also acknowledge our replies. It returns
-// false if the DAG has no such leaves.
-func (m *Machine) announced(l *link, list []frame.Range) bool {
-	if !m.addLeaves(l, list) {
-		return false
-	}
+// announced handles the leaves of a Have or a Got, which also acknowledge our replies.
+func (m *Machine) announced(l *link, list []frame.Range) {
+	m.addLeaves(l, list)
 	m.uploads.Acknowledge(l.queue, l.has.has, l.r.rtt())
 	m.endCancelledPulls(l)
-	return true
 }
 
 func (m *Machine) noteLoss(r *remote, _ PathLossy) { m.uploads.NoteLoss(r.up) }

@@ -40,6 +40,7 @@ var (
 	delivered  = metric{"delivered, %", "delivered_share", most, 100, true}
 	inTime     = metric{"delivery, p99, s", "delivery_p99_s", most, 1, true}
 	served     = metric{"64 KiB for an honest peer, s", "served_time_s", most, 1, true}
+	blamed     = metric{"honest peers reported", "honest_reported", most, 1, true}
 	nobodyElse = metric{"honest peers banned", "honest_banned", most, 1, true}
 )
 
@@ -73,8 +74,8 @@ func attackList() []attack {
 func falseProviders() (list []attack) {
 	for _, kind := range []string{"shift", "spoil", "stub", "forge", "gap", "tease"} {
 		list = append(list, attack{
-			name: "4 false providers: " + kind, scenario: "liars", peers: 7, goals: []metric{nobodyElse},
-			values: map[string]string{"kind": kind, "liars": "4", "chunk": "1048576"},
+			name: "8 false providers: " + kind, scenario: "liars", peers: 11, goals: []metric{nobodyElse, blamed},
+			values: map[string]string{"kind": kind, "liars": "8", "chunk": "1048576"},
 		})
 	}
 	return list

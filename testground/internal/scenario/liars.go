@@ -13,6 +13,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/testground/internal/measure"
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
@@ -155,4 +156,5 @@ func (l *faultLog) measure(r *Run, honest, lying []*sim.Peer) {
 		}
 		r.Measure.Add(series, r.Net.Age(), -1, float64(n))
 	}
+	r.Measure.AddBound(measure.Bound{Series: "honest_reported", Label: AtMost})
 }

@@ -105,6 +105,24 @@ func TestLiars(t *testing.T) {
 	}
 }
 
+// The lies about numbers, parts and slices get no honest peer reported, and wrong bytes are traced to their senders.
+func TestLiarsAboutPartsOfLeaves(t *testing.T) {
+	testbed.Long(t)
+	for kind, isCaught := range map[string]bool{"shift": false, "spoil": true, "stub": false, "forge": true, "gap": false, "tease": false} {
+		r, err := play(t, "liars", 11, map[string]string{"liars": "8", "kind": kind, "chunk": "1048576"})
+		if err != nil {
+			t.Errorf("%s: %v", kind, err)
+			continue
+		}
+		if n := r.Measure.Summarize("honest_reported").Max; n != 0 {
+			t.Errorf("%s: %v honest peers were reported", kind, n)
+		}
+		if isCaught && r.Measure.Summarize("liars_reported").Max == 0 {
+			t.Errorf("%s: no liar was reported", kind)
+		}
+	}
+}
+
 // play runs a scenario, and ends its network.
 func play(t *testing.T, name string, peers int, values map[string]string) (r *scenario.Run, err error) {
 	t.Helper()
