@@ -47,20 +47,11 @@ type someEntries struct {
 	Entries []assemble.Entry `json:"entries"`
 }
 
-// Assemble calls f with a job that writes the content of r into files which f passes to it. It serves the command
-// line, and the job's methods are not part of the promised API. progress gets the bytes that are done, and an
-// estimate of all. A non-empty id lets Watch follow the fetch. If the daemon restarts, f is called again.
-//
-// Deprecated: Other modules cannot name the type of the job. Use [Client.Get].
-func (c *Client) Assemble(ctx context.Context, r Ref, id string, progress func(done, total int64), f func(assemble.Node) error) error {
-	return c.assemble(ctx, r, id, assemble.Options{}, progress, f)
-}
-
-// assemble opens a job and calls f with it. If ctx has patience, it does both again after a restart of the daemon.
+// assemble is the client's assemble.Func. If ctx has patience, it calls f again after a restart of the daemon.
 func (c *Client) assemble(ctx context.Context, r Ref, id string, o assemble.Options, progress func(done, total int64), f func(assemble.Node) error) error {
 	q := r.query()
 	q.Set("id", id)
-	setFlag(q, "update", o.Update) // an older daemon ignores these, which only save bytes or time
+	setFlag(q, "update", o.Update)
 	setFlag(q, "sparing", o.Sparing)
 	setFlag(q, "eager", o.Eager)
 	ctx, cancel := context.WithCancel(ctx)
@@ -74,8 +65,8 @@ func (c *Client) assemble(ctx context.Context, r Ref, id string, o assemble.Opti
 	}
 	t.open = func(ctx context.Context) (*http.Response, error) { return j.open(ctx, t.query) }
 	resp, err := t.send(ctx)
-	if errors.Is(err, fdpass.ErrUnsupported) || errors.Is(err, errNoRoute) {
-		return fmt.Errorf("%w: the daemon is older than this command, or cannot receive open files", assemble.ErrUnsuitable)
+	if errors.Is(err, fdpass.ErrUnsupported) {
+		return fmt.Errorf("%w: the daemon cannot receive open files", assemble.ErrUnsuitable)
 	}
 
 	for err == nil {
@@ -206,9 +197,6 @@ func (j *remoteJob) Into(ctx context.Context, parts []assemble.Offer) error {
 
 func (j *remoteJob) Tree(ctx context.Context) ([]assemble.Entry, error) {
 	_, entries, err := j.step(ctx, "tree", url.Values{})
-	if err != nil && Explain(err).Code == CodeUsage {
-		err = fmt.Errorf("%w: the daemon is older than this command", assemble.ErrUnsuitable)
-	}
 	return entries, err
 }
 

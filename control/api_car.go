@@ -47,11 +47,7 @@ func (c *Client) ExportCAR(ctx context.Context, r Ref) (*Data, error) {
 
 // ImportCAR stores the blocks of an archive and pins its roots.
 func (c *Client) ImportCAR(ctx context.Context, archive io.Reader) (Roots, error) {
-	r := imported{Pinned: -1}
-	err := c.upload(ctx, "car/import", nil, readerBody(archive), "application/vnd.ipld.car", nil, &r)
-	if r.Pinned < 0 { // a daemon that omits the count pins all roots
-		r.Pinned = len(r.Roots)
-	}
+	r, err := postBody[imported](ctx, c, "car/import", nil, archive, "application/vnd.ipld.car")
 	return Roots(r), err
 }
 
@@ -59,30 +55,22 @@ func (c *Client) ImportCAR(ctx context.Context, archive io.Reader) (Roots, error
 // may be spread over them. Each function opens one archive, when its turn has come. There is a
 // result for each; an archive that fails does not keep the others from being imported.
 func (c *Client) ImportCARs(ctx context.Context, archives []func() (io.ReadCloser, error)) []ImportResult {
-	// An empty import probes for the route before any archive is opened.
-	if len(archives) > 1 {
-		if _, err := c.importParts(ctx, nil); err == nil { // an older daemon lacks the route
-			results, _ := c.importParts(ctx, archives)
-			return results
-		}
+	if len(archives) != 1 {
+		return c.importParts(ctx, archives)
 	}
 
-	// With one archive, or if the probe fails, each archive gets a request of its own.
-	results := make([]ImportResult, len(archives))
-	for i, open := range archives {
-		r, err := open()
-		if err == nil {
-			results[i].Roots, err = c.ImportCAR(ctx, r)
-			r.Close()
-		}
-		results[i].Err = err
+	// A single archive needs no multipart body, in which the server searches every byte for the boundary.
+	r, err := archives[0]()
+	if err != nil {
+		return []ImportResult{{Err: err}}
 	}
-	return results
+	defer r.Close()
+	roots, err := c.ImportCAR(ctx, r)
+	return []ImportResult{{Roots: roots, Err: err}}
 }
 
-// importParts imports archives in one request. If that fails, its error is also that of every
-// archive without an answer.
-func (c *Client) importParts(ctx context.Context, archives []func() (io.ReadCloser, error)) ([]ImportResult, error) {
+// importParts imports archives in one request. If that fails, its error is that of every archive without an answer.
+func (c *Client) importParts(ctx context.Context, archives []func() (io.ReadCloser, error)) []ImportResult {
 	var unread sync.Map // index -> error; net/http writes the body on a goroutine of its own
 	form := multipart.NewWriter(nil)
 	b := &body{write: func(w io.Writer) error {
@@ -108,7 +96,7 @@ func (c *Client) importParts(ctx context.Context, archives []func() (io.ReadClos
 			results[i].Roots = Roots(answers[i].imported)
 		}
 	}
-	return results, err
+	return results
 }
 
 // writeParts writes each archive as a part, as far as it can be read, and reports the others to failed.

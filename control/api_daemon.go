@@ -42,8 +42,15 @@ type Status struct {
 	// StandIn means a publisher of live folders that serves the repo only until a daemon starts.
 	StandIn bool `json:"stand_in,omitempty"`
 
-	// Features names what the daemon supports beyond the first release. Early daemons send no list.
+	// Revision is the daemon's [Revision].
+	Revision int `json:"revision"`
+	// Features names parameters and routes that a script may check for. The list no longer grows: use Revision.
 	Features []string `json:"features"`
+}
+
+func features() []string {
+	return []string{"share", "private-tickets", "internet-tickets", "in-place", "live-shares", "doc-match", "compact-now",
+		"doc-formats", "long-values", "doc-save", "workspace-cut"}
 }
 
 // Page holds the URL of the daemon's web UI, which contains a secret.
@@ -56,12 +63,12 @@ func (c *Client) ID(ctx context.Context) (Identity, error) { return get[Identity
 
 // Status returns the daemon's status.
 func (c *Client) Status(ctx context.Context) (Status, error) {
-	return get[Status](ctx, c, "status", nil)
+	return get[Status](ctx, c.Lenient(), "status", nil)
 }
 
 // Stop asks the daemon to shut down, without waiting for it to exit.
 func (c *Client) Stop(ctx context.Context) error {
-	return c.command(ctx, "stop", nil)
+	return c.Lenient().command(ctx, "stop", nil)
 }
 
 // Page returns a single-use URL of the daemon's web UI.
@@ -106,7 +113,8 @@ func (s *server) status(context.Context, *request) (any, error) {
 	st.Relays = append([]string{}, s.node.Relays()...)
 	st.Reservations = append([]node.Reservation{}, s.node.Reservations()...)
 	st.Peering = s.node.Peering()
-	st.Features = featureNames()
+	st.Revision = Revision
+	st.Features = features()
 	st.UpNS = int64(time.Since(s.started))
 	st.Limits, _ = s.node.Limits() // offline there are none
 	st.Relay, _ = s.relayStatus()  // most nodes are no relay

@@ -15,9 +15,6 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 )
 
-// Private documents are created by routes of their own. An older daemon refuses those, whereas it would ignore a
-// parameter and create an unencrypted document.
-
 // Doc describes a document.
 type Doc struct {
 	ID      string   `json:"id"`

@@ -21,8 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
-// The routes for apps see a document as package crdt/app does. They are routes of their own, because an older daemon
-// would ignore a parameter such as base, and erase edits. A path consists of keys and item IDs, and a version of ""
+// The routes for apps see a document as package crdt/app does. A path consists of keys and item IDs, and a version of ""
 // is the latest. docs/reference/control-api.md defines the JSON of values and operations.
 
 // Snapshot is a value at one version.

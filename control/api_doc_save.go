@@ -43,9 +43,6 @@ func (c *Client) SaveDoc(ctx context.Context, at DocPath, s Save) (Saved, error)
 	if err != nil {
 		return Saved{}, err
 	}
-	if err := c.require(ctx, featureSave); err != nil {
-		return Saved{}, err
-	}
 	return postBody[Saved](ctx, c, "doc/save", at.query(), bytes.NewReader(body), "application/json")
 }
 

@@ -71,20 +71,10 @@ func (c *Client) DocAt(ctx context.Context, at DocPath, heads ...string) (json.R
 	return v.Value, err
 }
 
-// queryBytesMax is how long a query may be. Longer ones go in the body, which daemons of earlier releases
-// do not read.
-const queryBytesMax = 8 << 10
-
 // SetDoc sets a JSON value atomically, and records only the differences. Arrays hold only scalars.
 func (c *Client) SetDoc(ctx context.Context, at DocPath, value string) (Edited, error) {
 	q := at.query()
 	q.Set("value", value)
-	if len(q.Encode()) <= queryBytesMax {
-		return post[Edited](ctx, c, "doc/set", q)
-	}
-	if err := c.require(ctx, featureLongValues); err != nil {
-		return Edited{}, err
-	}
 	return postForm[Edited](ctx, c, "doc/set", q)
 }
 

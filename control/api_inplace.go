@@ -41,13 +41,13 @@ type Lend func(h *tar.Header, f *os.File) error
 // AddFiles is AddTree for local files: pack passes each regular file to lend, and the node reads it itself. The name "."
 // makes a file the root. progress, if not nil, receives the bytes read.
 //
-// It needs a client from Local, or from Dial on a system other than Windows. With another, or an older daemon, it
-// fails before it calls pack, and the error matches errors.ErrUnsupported.
+// It needs a client from Local, or from Dial on a system other than Windows. With another it fails before it calls pack,
+// and the error matches errors.ErrUnsupported.
 func (c *Client) AddFiles(ctx context.Context, pack func(*tar.Writer, Lend) error, o AddOptions, item func(Item), progress func(Progress)) (Item, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	files, id, err := c.lend(ctx)
-	if errors.Is(err, fdpass.ErrUnsupported) || errors.Is(err, errNoRoute) {
+	if errors.Is(err, fdpass.ErrUnsupported) {
 		err = unsupported{err}
 	}
 	if err != nil {
@@ -112,14 +112,9 @@ func (c *Client) InPlace(ctx context.Context, ref string) (node.InPlaceFiles, er
 	return get[node.InPlaceFiles](ctx, c, "in-place", url.Values{"ref": {ref}})
 }
 
-// CheckRoom fails with CodeFull if a copy of size bytes cannot fit; see node.Node.CheckRoom. An older daemon cannot
-// tell, and the result is nil.
+// CheckRoom fails with CodeFull if a copy of size bytes cannot fit; see node.Node.CheckRoom.
 func (c *Client) CheckRoom(ctx context.Context, size int64, samples ...string) error {
-	err := c.call(ctx, http.MethodGet, "room", url.Values{"size": {strconv.FormatInt(size, 10)}, "sample": samples}, nil, nil)
-	if errors.Is(err, errNoRoute) {
-		return nil
-	}
-	return err
+	return c.call(ctx, http.MethodGet, "room", url.Values{"size": {strconv.FormatInt(size, 10)}, "sample": samples}, nil, nil)
 }
 
 // borrowFor claims the loan of an add, and has the add report its progress.

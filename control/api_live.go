@@ -21,7 +21,7 @@ type Version struct {
 // Follower is a connected peer that follows a live share.
 type Follower struct {
 	Peer string `json:"peer"`
-	// Version is the root that the peer says it has in full. It is empty before its first, and for a peer of release 0.3.
+	// Version is the root that the peer says it has in full. It is empty before its first.
 	Version  string `json:"version,omitempty"`
 	Sequence uint64 `json:"sequence,omitempty"`
 	Current  bool   `json:"current"` // that version is the newest
@@ -40,13 +40,9 @@ func (c *Client) FindLive(ctx context.Context, live string) (found Share, err er
 	return found, err
 }
 
-// Exclusions returns the text that SetExclusions has stored with a live share, or "". With an older daemon the error
-// matches errors.ErrUnsupported.
+// Exclusions returns the text that SetExclusions has stored with a live share, or "".
 func (c *Client) Exclusions(ctx context.Context, live string) (string, error) {
 	x, err := get[exclusions](ctx, c, "live/exclusions", url.Values{"live": {live}})
-	if errors.Is(err, errNoRoute) {
-		err = unsupported{err}
-	}
 	return x.Text, err
 }
 

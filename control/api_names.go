@@ -84,8 +84,7 @@ func (c *Client) ResolveName(ctx context.Context, name Ref, o node.ResolveOption
 		"fresh": {strconv.FormatBool(o.Fresh)}, "once": {strconv.FormatBool(o.Once)}})
 }
 
-// paramResolved says that a name has led to the parameter ref, so the name's owner has chosen that path. It is no
-// feature: an older daemon, which ignores it, publishes the links of every pin anyway.
+// paramResolved says that a name has led to the parameter ref, so the name's owner has chosen that path.
 const paramResolved = "resolved"
 
 // resolveRef replaces a name in the parameter ref by the path that it leads to, for every route alike.

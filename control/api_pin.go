@@ -62,8 +62,7 @@ func (c *Client) Pins(ctx context.Context) iter.Seq2[Pin, error] {
 
 // IsPinned reports whether a CID has a pin that does not follow.
 func (c *Client) IsPinned(ctx context.Context, root string) (pinned bool, err error) {
-	match := func(p Pin) { pinned = pinned || p.Cid == root } // an older daemon lists all
-	err = c.call(ctx, http.MethodGet, "pin/ls", url.Values{"ref": {root}}, on(kindItem, match), nil)
+	err = c.call(ctx, http.MethodGet, "pin/ls", url.Values{"ref": {root}}, on(kindItem, func(Pin) { pinned = true }), nil)
 	return pinned, err
 }
 

@@ -33,9 +33,9 @@ func (c *Client) Backup(ctx context.Context, have []node.SavedSegment) (*Data, e
 	if err != nil {
 		return nil, err
 	}
-	// An older daemon ignores the format and sends its own, which this release reads too.
+	// Without a format, a daemon of release 0.6.0 sends a backup of format 2.
 	form := strings.NewReader(url.Values{"have": {string(list)}, "format": {strconv.Itoa(repodir.Format)}}.Encode())
-	resp, err := c.do(ctx, http.MethodPost, "backup", nil, form, typeForm)
+	resp, err := c.Lenient().do(ctx, http.MethodPost, "backup", nil, form, typeForm)
 	if err != nil {
 		return nil, err
 	}

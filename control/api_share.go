@@ -95,7 +95,7 @@ type Share struct {
 // IssuedTicket describes a ticket of a share, without its secret.
 type IssuedTicket node.IssuedTicket
 
-// Route describes from where receivers can reach a ticket's issuer. An older daemon leaves it empty.
+// Route describes from where receivers can reach a ticket's issuer.
 type Route node.Route
 
 // Receiver is a peer's progress in downloading a share.
@@ -126,18 +126,14 @@ func (c *Client) Shares(ctx context.Context) iter.Seq2[Share, error] {
 	return items[Share](ctx, c, "shares/ls", nil)
 }
 
-// ServedShares yields the shares that have receivers. An older daemon yields the others too.
+// ServedShares yields the shares that have receivers.
 func (c *Client) ServedShares(ctx context.Context) iter.Seq2[Share, error] {
 	return items[Share](ctx, c, "shares/ls", url.Values{"served": {"true"}})
 }
 
 // FindShare returns the share of a CID, or the zero Share.
 func (c *Client) FindShare(ctx context.Context, root string) (found Share, err error) {
-	err = c.call(ctx, http.MethodGet, "shares/ls", url.Values{"ref": {root}}, on(kindItem, func(s Share) {
-		if s.Cid == root { // an older daemon lists all
-			found = s
-		}
-	}), nil)
+	err = c.call(ctx, http.MethodGet, "shares/ls", url.Values{"ref": {root}}, on(kindItem, func(s Share) { found = s }), nil)
 	return found, err
 }
 
@@ -149,14 +145,8 @@ type moreShares struct {
 // FirstShares returns up to limit of the shares that Shares yields, and how many follow them.
 func (c *Client) FirstShares(ctx context.Context, limit int) (list []Share, more int, err error) {
 	var rest moreShares
-	err = c.call(ctx, http.MethodGet, "shares/ls", url.Values{"limit": {strconv.Itoa(limit)}}, on(kindItem, func(s Share) {
-		if len(list) < limit {
-			list = append(list, s)
-		} else { // an older daemon lists all
-			more++
-		}
-	}), &rest)
-	return list, more + rest.More, err
+	err = c.call(ctx, http.MethodGet, "shares/ls", url.Values{"limit": {strconv.Itoa(limit)}}, on(kindItem, func(s Share) { list = append(list, s) }), &rest)
+	return list, rest.More, err
 }
 
 // Ticket returns the newest ticket of a share.

@@ -105,7 +105,7 @@ type SwarmPeerStat struct {
 	Asked    int           `json:"asked"`     // bytes requested from it
 	Queued   int           `json:"queued"`    // bytes waiting to be sent to it
 	Chokes   bool          `json:"chokes"`    // it accepts no requests from this node
-	Choked   bool          `json:"choked"`    // this node accepts none from it; only up to release 0.5.0
+	Choked   bool          `json:"choked"`    // always false
 	Stalled  bool          `json:"stalled"`   // it has stopped delivering
 }
 

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 
@@ -45,12 +44,9 @@ const (
 // Percent returns the percentage that was sent.
 func (v Visit) Percent() int { return int(100 * v.Sent / max(v.Size, 1)) }
 
-// Links returns the web links of the node's shares. An older daemon lists none.
+// Links returns the web links of the node's shares.
 func (c *Client) Links(ctx context.Context) (links []Link, err error) {
 	err = c.call(ctx, http.MethodGet, "links/ls", nil, on(kindItem, func(l Link) { links = append(links, l) }), nil)
-	if errors.Is(err, errNoRoute) {
-		return nil, nil
-	}
 	return links, err
 }
 

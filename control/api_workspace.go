@@ -95,11 +95,6 @@ func (c *Client) RevokeInWorkspace(ctx context.Context, workspace, member, key s
 
 // RevokeInWorkspaceWith is RevokeInWorkspace with all options. For the cut, see replica.WorkspaceRemoveOptions.
 func (c *Client) RevokeInWorkspaceWith(ctx context.Context, workspace, member, key string, o RevokeOptions) (WorkspaceRemoval, error) {
-	if len(o.Cut) > 0 {
-		if err := c.require(ctx, featureWorkspaceCut); err != nil {
-			return WorkspaceRemoval{}, err
-		}
-	}
 	form := url.Values{"workspace": {workspace}, "member": {member}, "key": {key}, "cut": o.Cut}
 	setFlag(form, "device", o.Device)
 	return postForm[WorkspaceRemoval](ctx, c, "workspace/revoke", form)

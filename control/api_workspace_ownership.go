@@ -13,8 +13,7 @@ type WorkspaceOwnership struct {
 	Owned   []WorkspaceDoc `json:"owned"`    // by other members, whose removal will need the recovery key
 }
 
-// OwnNewInWorkspace makes a workspace's owners own the documents that members create from now on. It cannot be undone, and
-// release 0.5.0 cannot read those documents.
+// OwnNewInWorkspace makes a workspace's owners own the documents that members create from now on. It cannot be undone.
 func (c *Client) OwnNewInWorkspace(ctx context.Context, workspace string) error {
 	return c.command(ctx, "workspace/own-new", url.Values{"workspace": {workspace}})
 }

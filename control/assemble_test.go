@@ -26,7 +26,7 @@ func TestAssembleIsRefusedOverTCP(t *testing.T) {
 	defer srv.Close()
 	c := control.DialTCP(strings.TrimPrefix(srv.URL, "http://"), "")
 	defer c.Close()
-	err := c.Assemble(t.Context(), control.Ref{Ref: hello}, "", nil, func(assemble.Node) error { return errors.New("a job was opened") })
+	err := assemble.Of(c)(t.Context(), control.Ref{Ref: hello}, "", assemble.Options{}, nil, func(assemble.Node) error { return errors.New("a job was opened") })
 	if !errors.Is(err, assemble.ErrUnsuitable) {
 		t.Error(err)
 	}

@@ -19,14 +19,18 @@ import (
 
 // Client is a client of one node's control API. It is safe for concurrent use. Errors from the server have type
 // *Error.
+//
+// A daemon with a lower [Revision] refuses every call with CodeUnreachable, except [Client.Status], [Client.Stop] and
+// [Client.Backup].
 type Client struct {
 	assembler
 
-	base  string
-	token string
-	http  *http.Client
-	dial  func(context.Context) (net.Conn, error)
-	stop  func() error // of the server, with Local
+	origin string // scheme and host
+	prefix string // of the routes
+	token  string
+	http   *http.Client
+	dial   func(context.Context) (net.Conn, error)
+	stop   func() error // of the server, with Local
 
 	ticket atomic.Pointer[url.Values] // the query of the last tickets/open, for reopenTicket
 }
@@ -34,7 +38,7 @@ type Client struct {
 // assembler gives the command line [assemble.Of]. The alias keeps the embedded field unexported.
 type assembler = assemble.Handle[Ref]
 
-func newClient(base, token string, dial func(context.Context) (net.Conn, error)) *Client {
+func newClient(origin, token string, dial func(context.Context) (net.Conn, error)) *Client {
 	t := &http.Transport{
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		ReadBufferSize:     bufferSize,
@@ -42,14 +46,15 @@ func newClient(base, token string, dial func(context.Context) (net.Conn, error))
 		DisableCompression: true,
 		IdleConnTimeout:    time.Minute,
 	}
-	c := &Client{base: base, token: token, dial: dial, http: &http.Client{Transport: t}}
+	c := &Client{origin: origin, prefix: checkedPrefix(), token: token, dial: dial, http: &http.Client{Transport: t}}
 	c.assembler = assemble.NewHandle(c.assemble)
 	return c
 }
 
 // unbuffered returns a client for streams that last long and carry little. It needs no Close.
 func (c *Client) unbuffered() *Client {
-	light := newClient(c.base, c.token, c.dial)
+	light := newClient(c.origin, c.token, c.dial)
+	light.prefix = c.prefix
 	t := light.http.Transport.(*http.Transport)
 	t.ReadBufferSize = 0
 	t.WriteBufferSize = 0
@@ -76,11 +81,7 @@ func (c *Client) do(ctx context.Context, method, route string, query url.Values,
 
 // send is do with a single attempt: it does not wait for a lost daemon.
 func (c *Client) send(ctx context.Context, method, route string, query url.Values, body io.Reader, contentType string) (*http.Response, error) {
-	if err := c.checkParams(ctx, route, query); err != nil {
-		return nil, err
-	}
-
-	u := c.base + pathPrefix + route
+	u := c.origin + c.prefix + route
 	if len(query) > 0 {
 		u += "?" + query.Encode()
 	}

@@ -110,7 +110,7 @@ func New(n *node.Node, o Options) http.Handler {
 	for _, r := range s.routes() {
 		mux.Handle(r.method+" "+pathPrefix+r.path, r.serve)
 	}
-	return &guard{token: o.Token, inner: tracing.Control(o.TracerProvider, mux)}
+	return &guard{token: o.Token, inner: withRevisions(tracing.Control(o.TracerProvider, mux))}
 }
 
 // Server returns an HTTP server for h, with a header timeout and size limit.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -92,18 +91,5 @@ func TestImportWithAPartMissing(t *testing.T) {
 		if codeOf(r.Err) != control.CodeCorrupt || r.Pinned != 0 {
 			t.Errorf("%+v", r)
 		}
-	}
-}
-
-// A daemon without the route gets the archives one by one.
-func TestImportPartsIntoAnOlderDaemon(t *testing.T) {
-	_, first, second := splitCAR(t)
-	older := http.NewServeMux()
-	older.Handle("/api/v1/car/import", control.New(newNode(t), control.Options{}))
-	c := control.Local(older)
-	defer c.Close()
-	results := c.ImportCARs(t.Context(), []opener{archiveOf(bytes.NewReader(first)), archiveOf(bytes.NewReader(second))})
-	if codeOf(results[0].Err) != control.CodeCorrupt || results[1].Err != nil || results[1].Pinned != 1 {
-		t.Errorf("%+v", results)
 	}
 }

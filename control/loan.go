@@ -110,7 +110,7 @@ func (s *server) borrow(p *params) (*fdpass.Conn, error) {
 }
 
 // lend opens a loan. The caller closes it when the request that names id has ended. The error matches
-// fdpass.ErrUnsupported over TCP and on Windows, and errNoRoute for an older daemon.
+// fdpass.ErrUnsupported over TCP and on Windows.
 func (c *Client) lend(ctx context.Context) (files *fdpass.Conn, id string, err error) {
 	conn, err := c.dial(ctx)
 	if err != nil {
@@ -132,7 +132,7 @@ func (c *Client) lend(ctx context.Context) (files *fdpass.Conn, id string, err e
 
 // switchProtocols calls a route that takes over its connection, and returns the answer's header.
 func (c *Client) switchProtocols(ctx context.Context, w io.Writer, r *bufio.Reader, route string, query url.Values) (http.Header, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+pathPrefix+route, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.origin+c.prefix+route, nil)
 	if err != nil {
 		return nil, unreachable(ctx, route, err)
 	}

@@ -22,6 +22,7 @@ func Local(h http.Handler) *Client {
 		srv.Serve(l) // its only end is Close
 	}()
 	c := newClient("http://localhost", "", l.dial)
+	c.prefix = pathPrefix // h is of the same build
 	c.stop = func() error {
 		err := srv.Close()
 		<-done

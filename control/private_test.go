@@ -61,17 +61,7 @@ func TestAPublicDocumentNeedsAChoice(t *testing.T) {
 }
 
 func TestARequestForPrivacyIsNeverIgnored(t *testing.T) {
-	mux := http.NewServeMux() // a daemon that has only the routes of version 1
 	api := control.New(newNode(t), control.Options{})
-	mux.Handle("POST /api/v1/doc/create", api)
-	mux.Handle("POST /api/v1/doc/fork", api)
-	old := control.Local(mux)
-	defer old.Close()
-	_, err := old.CreatePrivateDoc(t.Context(), "notes", "")
-	wantRestartHint(t, "create", err)
-	_, err = old.ForkPrivateDoc(t.Context(), "notes", "copy", "")
-	wantRestartHint(t, "fork", err)
-
 	for _, route := range []string{"create?name=x&private=true", "fork?doc=x&name=y&recovery=p2pcard"} {
 		w := httptest.NewRecorder()
 		api.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "http://localhost/api/v1/doc/"+route, nil))

@@ -23,12 +23,7 @@ func TestEveryRouteNeedsTheToken(t *testing.T) {
 func TestNamedRoutesExist(t *testing.T) {
 	served := make(map[string]bool)
 	for _, r := range new(server).routes() {
-		served[r.path], served[r.method+" "+r.path] = true, true
-	}
-	for _, f := range features() {
-		if f.route != "" && !served[f.route] || f.probe != "" && !served["GET "+f.probe] {
-			t.Errorf("feature %+v names an unknown route", f)
-		}
+		served[r.method+" "+r.path] = true
 	}
 	manual, err := os.ReadFile("../docs/reference/control-api.md")
 	rows := regexp.MustCompile("`((?:GET|POST) [a-z][a-z/-]*)`").FindAllStringSubmatch(string(manual), -1)

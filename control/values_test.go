@@ -322,12 +322,3 @@ func TestRefusalsHaveAStatusAndChangeNothing(t *testing.T) {
 		t.Error("a refused edit has changed the document")
 	}
 }
-
-func TestAnOlderDaemonRefusesAnEditAgainstAVersion(t *testing.T) {
-	mux := http.NewServeMux()
-	mux.Handle("/api/v1/doc/set", control.New(newNode(t), control.Options{}))
-	old := control.Local(mux)
-	defer old.Close()
-	_, err := old.EditDoc(t.Context(), "board", strings.NewReader("[]"), control.EditOptions{Base: "v"})
-	wantRestartHint(t, "edit", err)
-}

@@ -74,10 +74,6 @@ type Round struct {
 	Files []Entry `json:"-"`     // the new ones, and earlier guesses that still need a part
 	// Shallow: Files are only names in the root, for Suggest. Those whose nodes are missing have the size of their DAG.
 	Shallow bool `json:"shallow,omitempty"`
-	// Withholds: the job obeys Offer.Private, which an older daemon ignores.
-	Withholds bool `json:"withholds,omitempty"`
-	// Copies: the job obeys Offer.ToRepo, which an older daemon ignores.
-	Copies bool `json:"copies,omitempty"`
 }
 
 // Offer is a client's file for the entry with that ID.

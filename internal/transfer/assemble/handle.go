@@ -2,8 +2,8 @@ package assemble
 
 import "context"
 
-// A Func calls f with a job for the content at ref. Only the flags of o reach the job. The other parameters are
-// those of control.Client.Assemble.
+// A Func calls f with a job for the content at ref. Only the flags of o reach the job. progress gets the bytes that are
+// done, and an estimate of all. A non-empty id lets control.Client.Watch follow the fetch.
 type Func[Ref any] func(ctx context.Context, ref Ref, id string, o Options, progress func(done, total int64), f func(Node) error) error
 
 // A Handle, embedded in a public type, offers a Func to this module without adding a public name.

@@ -104,7 +104,6 @@ func (j *Job) Plan(ctx context.Context) (r Round, err error) {
 		r.Files = append(r.Files, described...)
 		return err
 	})
-	r.Withholds, r.Copies = true, true
 	return r, err
 }
 

@@ -19,7 +19,7 @@ import (
 type assembly struct {
 	*update
 	node    assemble.Node
-	first   assemble.Round // it also says which offers the node understands
+	first   assemble.Round
 	origins provenance
 	// copiesOlder: the node copies the leaves that older copies supply into its repo, instead of referring to those files.
 	copiesOlder bool
@@ -107,10 +107,6 @@ func (a *assembly) offerOlder(ctx context.Context, files []assemble.Entry) error
 			continue
 		}
 		v, origin := a.origins.inspect(at, p, info)
-		if !a.mayOffer(origin) {
-			continue
-		}
-
 		if f, err := p.OpenRead(); err == nil {
 			defer f.Close()
 			if v.Sum == 0 && a.origins.needsSum(e, info) {
@@ -131,9 +127,6 @@ func (a *assembly) offerOlder(ctx context.Context, files []assemble.Entry) error
 	}
 	return err
 }
-
-// mayOffer reports whether the node may see a file. An older daemon would serve a private one to its peers.
-func (a *assembly) mayOffer(o Origin) bool { return a.first.Withholds || !a.withholds(o) }
 
 // offer passes files of the target to the node, which takes leaves from them.
 func (a *assembly) offer(ctx context.Context, offers []assemble.Offer) (same []bool, _ error) {
@@ -175,7 +168,7 @@ func (a *assembly) prepareFetch(ctx context.Context) (err error) {
 }
 
 // mayHaveRenamed reports whether a search for renamed files can help the node. It knows the indexed files already, except
-// for the private ones. An older daemon, which sends no shallow round, cannot use a renamed file.
+// for the private ones.
 func (a *assembly) mayHaveRenamed() bool {
 	hasHistory := a.first.Shallow && len(a.history.Origins) > 0
 	return hasHistory || a.base.Index.HasPrivate()
@@ -289,12 +282,7 @@ func (a *assembly) openParts(ctx context.Context, files []assemble.Entry, to des
 func (a *assembly) openBatch(ctx context.Context, files []assemble.Entry, to destination) error {
 	var parts []assemble.Offer
 	for _, e := range files {
-		// The node reuses the bytes that a part has. An older daemon would also serve them, even if they are private.
-		flag := os.O_CREATE
-		if a.stage.resumesPrivate && !a.first.Withholds {
-			flag |= os.O_TRUNC
-		}
-		f, p, err := a.stage.openPart(&e, flag)
+		f, p, err := a.stage.openPart(&e, os.O_CREATE) // the node reuses the bytes that a part has
 		if err != nil {
 			return a.target.failure(string(e.Path), err)
 		}

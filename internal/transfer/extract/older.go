@@ -163,7 +163,7 @@ func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) erro
 			return nil
 		}
 		_, origin := a.origins.inspect(at, p, info)
-		if origin == foreign || !a.mayOffer(origin) {
+		if origin == foreign {
 			return nil
 		}
 

@@ -1,7 +1,6 @@
 package extract
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -70,26 +69,5 @@ func TestResumedPartsOfOwnFilesAreNotServed(t *testing.T) {
 	o.Fault = nil
 	if err := getBait(t, b, root, out, o); err != nil || !b.IsAt(out, "mine") {
 		t.Errorf("the part was not reused: %v", err)
-	}
-}
-
-// olderDaemon ignores Offer.Private.
-type olderDaemon struct{ *assemble.Job }
-
-func (n olderDaemon) Reuse(ctx context.Context, olds []assemble.Offer, toRepo bool) ([]bool, error) {
-	for i := range olds {
-		olds[i].Private = false
-	}
-	return n.Job.Reuse(ctx, olds, toRepo)
-}
-
-func TestAnOlderDaemonGetsNoOwnFile(t *testing.T) {
-	b, out := transfertest.NewBait(t, transfertest.Layout{}, blockstore.NewMem(), 3*transfertest.Chunk), t.TempDir()
-	transfertest.Put(out, "mine", string(b.Secret))
-	r := transfertest.NewReceiver(b.Sender)
-	job, round, _ := r.Open(t, b.Share("readme=1", "mine"))
-	round.Withholds = false
-	if _, err := Assemble(t.Context(), out, olderDaemon{job}, round, Options{}); !errors.Is(err, block.ErrNotFound) || b.IsServedBy(r) {
-		t.Errorf("the node has read the user's file: %v", err)
 	}
 }

@@ -42,8 +42,6 @@ func Assemble(ctx context.Context, out string, node assemble.Node, first assembl
 			return a.inPlace(ctx)
 		case u.stage.resumed: // the leaves that its parts hold would never reach the repo otherwise
 			return a.throughRepo(ctx)
-		case !first.Copies: // an older daemon cannot write to both
-			return a.throughRepo(ctx)
 		}
 		return a.bothAtOnce(ctx)
 	})

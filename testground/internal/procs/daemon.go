@@ -110,9 +110,11 @@ func (d *Daemon) welcome(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if d.api, err = control.Dial(ctx, d.repo); err != nil {
+	api, err := control.Dial(ctx, d.repo)
+	if err != nil {
 		return err
 	}
+	d.api = api.Lenient() // the binary may be of an earlier release
 	who, err := d.api.ID(ctx)
 	if err == nil && who.ID != d.id.String() {
 		err = fmt.Errorf("the daemon is %s, not %s", who.ID, d.id)

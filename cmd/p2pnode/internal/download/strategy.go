@@ -47,8 +47,8 @@ func (d *download) run(ctx context.Context) (extract.Result, error) {
 	return done, err
 }
 
-// byJobOrTar falls back to a tar of any size if the node cannot write the files. It may be an older daemon, or that of
-// another user, or Out may be a pipe.
+// byJobOrTar falls back to a tar of any size if the node cannot write the files. It may be the daemon of another
+// user, or Out may be a pipe.
 func (d *download) byJobOrTar(ctx context.Context, inPlace bool) (extract.Result, error) {
 	done, err := d.byJob(ctx, inPlace)
 	if !errors.Is(err, assemble.ErrUnsuitable) {

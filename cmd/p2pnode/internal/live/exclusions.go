@@ -24,7 +24,6 @@ type exclusions struct {
 	*ignore.Standing        // nil until the first Publish
 	recorded         string // the node's text; "" if it has none
 	copied           string // the text that this run has last saved in the copies
-	isOlderDaemon    bool   // the daemon cannot store exclusions
 }
 
 // recallExclusions adds the exclusions of the share's earlier runs to the flags.
@@ -32,11 +31,10 @@ func (p *Publisher) recallExclusions(ctx context.Context) error {
 	var x exclusions
 	var err error
 	x.recorded, err = p.o.Client.Exclusions(ctx, p.o.Add.Share.Live)
-	x.isOlderDaemon = errors.Is(err, errors.ErrUnsupported)
 
 	// Continuing without the recorded exclusions could publish excluded files. Unless Ticket is set, a share may have
 	// no record at all; checkUnrecorded guards that case.
-	if err != nil && !x.isOlderDaemon && p.share.Version != "" {
+	if err != nil && p.share.Version != "" {
 		return err
 	}
 	if p.o.Ticket != "" && x.recorded == "" {
@@ -57,9 +55,6 @@ func (p *Publisher) recallExclusions(ctx context.Context) error {
 	}
 
 	p.o.Watch.Ignore = x.Extend(p.o.Watch.Ignore)
-	if x.isOlderDaemon && x.Flags() != "" {
-		p.warn("the running daemon is too old to remember the exclusions; restart it, or repeat them in every run")
-	}
 	p.exclusions = x
 	return nil
 }
@@ -67,7 +62,7 @@ func (p *Publisher) recallExclusions(ctx context.Context) error {
 // recordExclusions stores the exclusions that a scan has applied, unless the share is yet to be made.
 func (p *Publisher) recordExclusions(ctx context.Context) error {
 	x := &p.exclusions
-	if p.last == nil || x.isOlderDaemon {
+	if p.last == nil {
 		return nil
 	}
 

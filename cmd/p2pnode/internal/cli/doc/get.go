@@ -11,7 +11,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/internal/base/terminal"
 )
 
 func docGetCommand(a *app) *cobra.Command {
@@ -54,7 +53,7 @@ func (a *app) value(v json.RawMessage, locked int) error {
 		var text string
 		isText := json.Unmarshal(v, &text) == nil && string(v) != "null"
 		if !isText {
-			text = terminal.Text(string(v)) // a daemon of an earlier release does not escape control characters
+			text = string(v) // the API has escaped its control characters
 		}
 		if (!isText || env.IsTerminal(a.Stdout)) && !strings.HasSuffix(text, "\n") {
 			text += "\n"

@@ -1,7 +1,6 @@
 package env
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -99,7 +98,6 @@ func (m *Meter) Set(p control.Progress) {
 
 // Report displays the node's report except for its count of finished bytes.
 func (m *Meter) Report(p control.Progress) {
-	p.Received = cmp.Or(p.Received, sentBySources(&p)) // an older daemon tells only those
 	if m.told.Load() == nil {
 		m.speed.note(sample{at: m.start})
 	}

@@ -46,7 +46,7 @@ func TestMeterCountsWhatTravels(t *testing.T) {
 // What is fetched as a whole has pieces, and those who send them are named.
 func TestMeterSwarm(t *testing.T) {
 	m := &Meter{start: time.Now().Add(-10 * time.Second)}
-	m.Set(control.Progress{Bytes: 100 << 20, Peers: 4, Phase: "fetching", Pieces: 300, PiecesHere: 100, PiecesAsked: 8, Sources: []control.Source{
+	m.Set(control.Progress{Bytes: 100 << 20, Received: 100 << 20, Peers: 4, Phase: "fetching", Pieces: 300, PiecesHere: 100, PiecesAsked: 8, Sources: []control.Source{
 		{Peer: "12D3KooWAAAAAA", Bytes: 60 << 20}, {Peer: "12D3KooWBBBBBB", Bytes: 30 << 20}, {Peer: "12D3KooWCCCCCC", Bytes: 10 << 20}, {Peer: "12D3KooWDDDDDD"},
 	}})
 	want := "100 MiB, 10 MiB/s, 4 peers, 100 of 300 pieces, 8 requested (…AAAAAA 60 %, …BBBBBB 30 %, …CCCCCC 10 %)"

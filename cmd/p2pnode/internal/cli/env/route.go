@@ -59,7 +59,7 @@ func (a *Env) NoteRoute(r control.Route, flags *RouteFlags) {
 	}
 }
 
-// describeRoute is empty for the route of an older daemon.
+// describeRoute says where a ticket works. It is empty for an unknown route.
 func describeRoute(r control.Route, flags *RouteFlags) string {
 	var wider []string
 	if !flags.Internet && r.Works != ticket.MostHomes {

@@ -3,7 +3,6 @@ package files
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -48,9 +47,6 @@ func (a *app) rememberShare(ctx context.Context, options live.PublishOptions, o 
 		defer standIn.Close()
 		c, err := standIn.Connect(ctx, "")
 		if err != nil {
-			return err
-		}
-		if _, err := c.Exclusions(ctx, f.Path); errors.Is(err, errors.ErrUnsupported) { // an older daemon would forget them
 			return err
 		}
 		b := &env.Backend{Client: c, Online: true}

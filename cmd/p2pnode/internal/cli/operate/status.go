@@ -30,6 +30,9 @@ func statusCommand(a *app) *cobra.Command {
 			if uint(st.Peers) < peersMin {
 				return fmt.Errorf("check --min-peers %d: connected peers: %d; run p2pnode doctor for the cause", peersMin, st.Peers)
 			}
+			if st.Revision < control.Revision {
+				a.Note("the daemon is older than this command, so only status, stop and backup work until you restart it")
+			}
 			return a.Result(st, func() error { return a.printStatus(st) })
 		}),
 	}

@@ -35,7 +35,12 @@ func backupCommand(a *app) *cobra.Command {
 			if args[0] == "-" && env.IsTerminal(a.Stdout) {
 				return env.Usage("refusing to write a backup to a terminal: redirect the output to a file")
 			}
-			return a.With(cmd.Context(), func(b *env.Backend) error { return a.backup(cmd.Context(), b, args[0], quick) })
+			return a.With(cmd.Context(), func(b *env.Backend) error {
+				// A backup is the first step of an upgrade, so an older daemon must serve all of its calls.
+				lenient := *b
+				lenient.Client = b.Lenient()
+				return a.backup(cmd.Context(), &lenient, args[0], quick)
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&quick, "quick", false, "verify only the blocks that DIR does not have yet")

@@ -61,7 +61,7 @@ func (a *app) printFlat(v any) error {
 	return a.PrintLines(lines)
 }
 
-// noteDownloads mentions the space that unfinished downloads take. An older daemon has none.
+// noteDownloads mentions the space that unfinished downloads take.
 func (a *app) noteDownloads(ctx context.Context, b *env.Backend) {
 	var n, bytes int64
 	for d, err := range b.Downloads(ctx) {
