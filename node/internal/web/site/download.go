@@ -65,7 +65,7 @@ func Download(w http.ResponseWriter, r *http.Request, c Content) error {
 
 // download sends a file, or a folder as a zip archive, whole or in the range that the request asks for.
 func (c Content) download(w http.ResponseWriter, r *http.Request, root unixfs.Link, d delivery) error {
-	e := c.asked(root, r.URL.Query().Get("version"))
+	e := edition{root, c.Date}
 	ranges, err := e.ranges(r, d.live)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (c Content) archive(ctx context.Context, e edition, d delivery) (body, erro
 		return unixfs.Stat(ctx, c.Blocks, t.end().Cid)
 	}
 	name := displayName(c.Name)
-	plan, err := zipfile.New(ctx, zipfile.Folder{Blocks: c.Blocks, Files: c.Files, Root: e.root.Cid, Name: name, Check: check, Follow: follow}, e.layout)
+	plan, err := zipfile.New(ctx, zipfile.Folder{Blocks: c.Blocks, Files: c.Files, Root: e.root.Cid, Name: name, Date: e.date, Check: check, Follow: follow})
 	if err != nil {
 		return body{}, err
 	}

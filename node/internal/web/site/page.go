@@ -50,7 +50,7 @@ func (h *handler) servePage(w http.ResponseWriter, r *http.Request, key string, 
 	}
 
 	// A file is downloaded as it is, and a folder as a zip archive.
-	file, route, version := c.Name, "f", c.newest(root).version()
+	file, route, version := c.Name, "f", edition{root, c.Date}.version()
 	p.Download = p.fileAddress("f", names, root)
 	if len(names) == 0 {
 		p.Download = p.fileAddress("f", []string{c.loneName()}, root)

@@ -6,39 +6,24 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/p2pnode/p2pnode/internal/content/webfile"
 	"github.com/p2pnode/p2pnode/internal/content/webpage"
-	"github.com/p2pnode/p2pnode/node/internal/web/zipfile"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // An edition names the exact bytes of a download.
 type edition struct {
-	root   unixfs.Link
-	layout zipfile.Layout // of a folder
-}
-
-// newest returns the edition that a page offers.
-func (c Content) newest(root unixfs.Link) edition {
-	return edition{root, zipfile.Layout{Date: c.Date}}
-}
-
-// asked returns the edition for the version in an address. Release 0.3.0 printed addresses without a version, or with
-// that of the original layout. Both keep their bytes, so a download may resume across an upgrade.
-func (c Content) asked(root unixfs.Link, version string) edition {
-	original := edition{root, zipfile.Layout{Original: true}}
-	if version == "" || version == original.version() {
-		return original
-	}
-	return c.newest(root)
+	root unixfs.Link
+	date time.Time // of a folder's entries that record none
 }
 
 func (e edition) suffix() string {
-	if e.root.Type != unixfs.TypeDir || e.layout.Original {
+	if e.root.Type != unixfs.TypeDir {
 		return ""
 	}
-	return fmt.Sprint(".zip2.", max(e.layout.Date.Unix(), 0))
+	return fmt.Sprint(".zip2.", max(e.date.Unix(), 0))
 }
 
 func (e edition) tag() string { return `"` + e.root.Cid.String() + e.suffix() + `"` }

@@ -2,8 +2,6 @@ package weblink_test
 
 import (
 	"archive/zip"
-	"crypto/sha256"
-	"fmt"
 	"io"
 	"maps"
 	"strings"
@@ -67,14 +65,8 @@ func TestArchiveKeepsItsBytes(t *testing.T) {
 		sender.link(server, text)
 		server.expect(archive.Body.String()[9:], 206, url, "Range", "bytes=9-")
 
-		sum := sha256.Sum256(must.Get(ticket.Parse(text)).Root.Bytes())
-		for _, earlier := range []string{link + "zip/", fmt.Sprintf("%szip/?version=%x", link, sum[:4])} { // as release 0.3.0 printed them
-			original := server.get(200, earlier)
-			if e := entriesOf(original.Body.String())[1]; e.Modified.Year() != 1980 || e.Name != "top/why?" {
-				w.Errorf("%s: %q is dated %v", earlier, e.Name, e.Modified)
-			}
-			server.expect(archive.Body.String(), 200, url, "Range", "bytes=9-", "If-Range", original.Header().Get("ETag"))
-		}
+		server.expect(archive.Body.String(), 200, link+"zip/")
+		server.get(412, link+"zip/?version=00000000", "Range", "bytes=9-")
 	})
 }
 

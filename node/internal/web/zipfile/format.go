@@ -3,7 +3,6 @@ package zipfile
 import (
 	"cmp"
 	"encoding/binary"
-	"hash/crc32"
 	"math"
 	"slices"
 	"time"
@@ -24,9 +23,8 @@ const (
 	flagDescriptor = 1 << 3 // the checksum follows the content
 	flagUTF8       = 1 << 11
 
-	modeDir     = 0o040000
-	modeFile    = 0o100000
-	modeSymlink = 0o120000
+	modeDir  = 0o040000
+	modeFile = 0o100000
 
 	// overflow in a field of 32 bits means that a zip64 record has the value.
 	overflow = math.MaxUint32
@@ -41,10 +39,8 @@ type entry struct {
 	mode, mtime, crc uint32
 	summed           bool       // crc is known
 	file             codec.Link // the content, if it lies in blocks
-	target           string     // the content of a symlink
 }
 
-// newEntry turns a symlink that could lead out of the folder into a file that holds its target.
 func newEntry(name string, from archive.Entry) entry {
 	e := entry{name: name, size: from.Size, mode: modeFile | uint32(cmp.Or(from.Mode.Perm(), from.UsualMode())),
 		mtime: uint32(min(max(from.ModTime.Unix(), timeMin), math.MaxUint32))}
@@ -53,13 +49,6 @@ func newEntry(name string, from archive.Entry) entry {
 		e.file = codec.Link{Cid: from.Cid, Tsize: from.Tsize}
 	case unixfs.TypeDir:
 		e.name, e.size, e.mode = e.name+"/", 0, modeDir|0o755
-	case unixfs.TypeSymlink:
-		e.target = from.Target[:min(len(from.Target), archive.TargetSizeMax)]
-		e.size, e.mode = uint64(len(e.target)), modeFile|0o644
-		e.crc = crc32.ChecksumIEEE([]byte(e.target))
-		if leadsDown(e.target) {
-			e.mode = modeSymlink | 0o777
-		}
 	}
 	e.summed = e.size == 0 || !e.file.Cid.Defined()
 	return e

@@ -1,7 +1,6 @@
 package zipfile
 
 import (
-	"io/fs"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/filename"
@@ -19,14 +18,14 @@ type zipEntry struct {
 
 func newZipNames(root string) *zipNames { return &zipNames{{root, make(map[string]bool)}} }
 
-// next returns the path in the archive for a path in the tree. fit replaces a name that the layout forbids.
-func (z *zipNames) next(path string, fit func(string) string) string {
+// next returns the path in the archive for a path in the tree. It replaces a name that Windows refuses.
+func (z *zipNames) next(path string) string {
 	depth := strings.Count(path, "/")
 	parent, given := (*z)[depth], path[strings.LastIndex(path, "/")+1:]
 	if path == "" {
 		return parent.path
 	}
-	name := fit(given)
+	name := naming.FitWindows(given)
 	if PlainName(given) != given || parent.taken[nameKey(name)] {
 		name = naming.Substitute(given, 0)
 	}
@@ -61,9 +60,4 @@ func PlainName(name string) string {
 		}
 		return r
 	}, name)
-}
-
-// leadsDown reports whether a symlink's target stays below the symlink's folder on every system.
-func leadsDown(target string) bool {
-	return fs.ValidPath(strings.TrimPrefix(target, "./")) && !strings.ContainsAny(target, `\:`)
 }

@@ -16,7 +16,7 @@ func TestZipHasNoNameTwice(t *testing.T) {
 		{"A", "/A"}, {"a", other("a")}, {"a/A", other("a") + "/A"}, {"a/A/b", other("a") + "/A/b"}, {"a.", other("a.")},
 		{"e\u0301", "/e\u0301"}, {"é", other("é")},
 	} {
-		if got := names.next(c[0], Layout{Original: true}.fit); got != "top"+c[1] {
+		if got := names.next(c[0]); got != "top"+c[1] {
 			t.Errorf("%q is stored as %q, want %q", c[0], got, "top"+c[1])
 		}
 	}

@@ -114,7 +114,7 @@ func (p *Plan) writeBatch(ctx context.Context, out *window, batch []*entry, part
 	buffer := make([]byte, min(copySize, node.Size))
 	for i, e := range batch {
 		out.at = e.offset
-		if _, err := out.Write(append(e.localHeader(), e.target...)); err != nil {
+		if _, err := out.Write(e.localHeader()); err != nil {
 			return err
 		}
 

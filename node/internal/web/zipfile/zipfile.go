@@ -2,7 +2,7 @@
 //
 // Read zipfile.go first, which plans the offsets of all entries. write.go then writes any range of the archive.
 //
-// Invariant: the archive depends only on the folder's CID, its name and the Layout, so a download can resume after a
+// Invariant: the archive depends only on the folder's CID, its name and its date, so a download can resume after a
 // restart or an upgrade. That rules out archive/zip, whose bytes may change with the Go release.
 package zipfile
 
@@ -26,32 +26,18 @@ const directorySizeMax = 64 << 20
 // ErrTooLarge means that a folder exceeds a limit of the archive.
 var ErrTooLarge = errors.New("the folder has too many entries or too long a path for one zip archive")
 
-// A Layout selects the bytes of an archive.
-type Layout struct {
-	// Original selects the layout of release 0.3.0, whose addresses must keep their bytes. It stores symlinks, which many
-	// unpackers turn into text files, and some names that Windows or Java refuses. The default layout has neither.
-	Original bool
-	// Date is the time of the entries that record none. Default: 1980.
-	Date time.Time
-}
-
-func (l Layout) fit(name string) string {
-	if l.Original {
-		return name
-	}
-	return naming.FitWindows(name)
-}
-
 // A Folder is the source of an archive.
 type Folder struct {
 	Blocks block.Getter
 	Files  unixfs.FileOptions // faster ways to the same blocks
 	Root   cid.Cid
 	Name   string // of the archive's top folder
+	// Date is the time of the entries that record none. Default: 1980.
+	Date time.Time
 	// Check may refuse an entry, and with it the archive.
 	Check func(unixfs.Entry) error
-	// Follow returns the target of the symlink at a path below Root, or the zero Link if that lies not below Root. The
-	// default layout stores a copy of a target that is a file, and leaves out every other symlink.
+	// Follow returns the target of the symlink at a path below Root, or the zero Link if that lies not below Root. Many
+	// unpackers turn symlinks into text files, so the archive has a copy of a target that is a file, and no other symlink.
 	Follow func(path string) (unixfs.Link, error)
 }
 
@@ -65,8 +51,8 @@ type Plan struct {
 }
 
 // New plans the archive of a folder. It reads no raw leaf whose size its folder declares.
-func New(ctx context.Context, f Folder, layout Layout) (*Plan, error) {
-	p, names := &Plan{blocks: f.Blocks, files: f.Files}, newZipNames(layout.fit(PlainName(f.Name)))
+func New(ctx context.Context, f Folder) (*Plan, error) {
+	p, names := &Plan{blocks: f.Blocks, files: f.Files}, newZipNames(naming.FitWindows(PlainName(f.Name)))
 	for piece, err := range unixfs.Outline(ctx, f.Blocks, f.Root, func(unixfs.Entry) bool { return false }) {
 		if err != nil {
 			return nil, err
@@ -79,15 +65,13 @@ func New(ctx context.Context, f Folder, layout Layout) (*Plan, error) {
 			return nil, err
 		}
 
-		// Complete the entry's type and size. Unless the layout keeps symlinks, one stands for the file that it leads
-		// to, and is left out if it leads to no file.
+		// Complete the entry's type and size. A symlink stands for the file that it leads to,
+		// and is left out if it leads to no file.
 		switch {
 		case piece.Unread && piece.Tsize == 0: // the parent declares no size
 			e.Link, err = unixfs.Stat(ctx, f.Blocks, piece.Cid)
 		case piece.Unread:
 			e.Type, e.Size = unixfs.TypeFile, piece.Tsize
-		case e.Type == unixfs.TypeSymlink && layout.Original:
-			e.Target = string(piece.Data)
 		case e.Type == unixfs.TypeSymlink:
 			e.Link, err = f.Follow(e.Path)
 			if err == nil && e.Type != unixfs.TypeFile {
@@ -99,9 +83,9 @@ func New(ctx context.Context, f Folder, layout Layout) (*Plan, error) {
 		}
 
 		if e.ModTime.IsZero() {
-			e.ModTime = layout.Date
+			e.ModTime = f.Date
 		}
-		if err := p.add(newEntry(names.next(e.Path, layout.fit), e)); err != nil {
+		if err := p.add(newEntry(names.next(e.Path), e)); err != nil {
 			return nil, err
 		}
 	}
