@@ -87,15 +87,3 @@ func sameTransport(browser ma.Multiaddr) func(ma.Multiaddr) bool {
 		return isOwnBrowser(a) && maddr.Has(a, ma.P_WEBTRANSPORT) == maddr.Has(browser, ma.P_WEBTRANSPORT)
 	}
 }
-
-// withoutLureToWebRTC drops the private WebRTC addresses of a host that has only QUIC beside them. Releases up to 0.4.0
-// would prefer WebRTC there, which is many times slower.
-func withoutLureToWebRTC(addrs []ma.Multiaddr) []ma.Multiaddr {
-	return slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool {
-		if !maddr.Has(a, ma.P_WEBRTC_DIRECT) || !manet.IsPrivateAddr(a) {
-			return false
-		}
-		hasTCP := slices.ContainsFunc(addrs, func(b ma.Multiaddr) bool { return maddr.IsPlainTCP(b) && b[0].Equal(&a[0]) })
-		return !hasTCP && ma.Contains(addrs, maddr.Twin(a))
-	})
-}

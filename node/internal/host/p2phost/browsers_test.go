@@ -155,7 +155,7 @@ func TestBrowserAddrs(t *testing.T) {
 		want int // advertised browser addresses
 	}{
 		"free port":    {Options{Listen: []string{anyTCP, anyQUIC}}, 2},
-		"QUIC alone":   {Options{Listen: []string{anyQUIC}}, 1},
+		"QUIC alone":   {Options{Listen: []string{anyQUIC}}, 2},
 		"turned off":   {Options{Listen: []string{anyTCP, anyQUIC}, NoBrowsers: true, Announce: []string{quic}}, 0},
 		"key":          {Options{Listen: []string{anyTCP}, PSK: make([]byte, 32)}, 0},
 		"announced":    {Options{Listen: []string{anyTCP, anyQUIC}, Announce: []string{quic}}, 4},

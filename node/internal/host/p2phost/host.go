@@ -28,8 +28,8 @@ const (
 	quicDelay = 750 * time.Millisecond
 	// browserDelay is the head start of both over WebTransport and WebRTC there.
 	browserDelay = time.Second
-	// tcpDelay is the head start of QUIC over TCP on public ones. Kubo and earlier releases punch a hole only by the
-	// transport that they have used with their relay, which is usually QUIC.
+	// tcpDelay is the head start of QUIC over TCP on public ones. Kubo punches a hole only by the
+	// transport that it has used with its relay, which is usually QUIC.
 	tcpDelay = 2 * time.Second
 )
 

@@ -98,7 +98,7 @@ func advertising(announce []ma.Multiaddr, o Options, relays *nat.Relays, private
 			if !private {
 				own = relays.Told(own)
 			}
-			return withoutLureToWebRTC(ma.Unique(slices.Concat(own, stated)))
+			return ma.Unique(slices.Concat(own, stated))
 		}
 		return nil
 	}
