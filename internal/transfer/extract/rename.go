@@ -205,8 +205,7 @@ func (u *update) moveBeside(from, p outdir.Place, tag string, list *[]Renamed) (
 	return err
 }
 
-// reclaim gives an entry the part that an earlier attempt has left elsewhere: beside the user's version, or at the top
-// of the stage, where release 0.2 kept it.
+// reclaim gives an entry the part that an earlier attempt has left beside the user's version.
 func (u *update) reclaim(e *assemble.Entry) {
 	if !u.stage.resumed {
 		return
@@ -215,7 +214,6 @@ func (u *update) reclaim(e *assemble.Entry) {
 	if err != nil {
 		return
 	}
-	_ = outdir.Rename(u.stage.Top().At(part.Name), part)
 
 	// Take back only the files that the journal lists. The user may have edited the others.
 	at, p, _ := u.older(e)

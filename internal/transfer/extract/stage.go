@@ -64,7 +64,7 @@ func (u *update) openStage() (err error) {
 	// Resume the first one that can be locked, and report the others.
 	s.journal = newJournal()
 	for _, d := range found {
-		// Parts without a record are from release 0.2, and may be for another file in the folder.
+		// Parts without a record may be for another file in the folder.
 		isAnonymous := d.Ref == "" && d.Stage != own
 		unknown := isAnonymous && slices.ContainsFunc(outdir.NamesIn(d.Stage, 2), func(name string) bool { return name != journalName })
 		if isAnonymous && !unknown && t.lone != "" {

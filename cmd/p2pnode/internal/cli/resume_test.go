@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -150,21 +148,4 @@ func TestResumedTicketStaysInItsFolder(t *testing.T) {
 	get(0)
 	r.holds("photos", "theirs", "theirs")
 	r.movedAside("photos", "edited")
-}
-
-func TestGetOfTheFormerReleaseResumes(t *testing.T) {
-	r := newHalfRepo(t)
-	r.complete()
-	r.write("out/b", "mine")
-	target, _ := filepath.Abs("out")
-	target, _ = filepath.EvalSymlinks(target)
-	record := filepath.Join(os.Getenv(env.RepoVar), fmt.Sprintf("unfinished-get-%.16x", sha256.Sum256([]byte(target))))
-	r.write(record, `{"ref":"`+r.root+`","named":true,"since":"0001-01-01T00:00:00Z"}`)
-	for range 2 {
-		r.exits(3, "get", "--replace", r.root, "-o", "out")
-		r.holds("out", "theirs", "mine")
-	}
-	if _, err := os.Stat(record); err == nil {
-		t.Error("the former record is left")
-	}
 }

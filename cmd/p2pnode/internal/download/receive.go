@@ -18,7 +18,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/base/terminal"
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
@@ -59,7 +58,6 @@ type Progress interface {
 type download struct {
 	Request
 	earlier   []Stage // the unfinished downloads of all repos, when this one began
-	former    string  // the file of formerRecord, or ""
 	meter     Progress
 	histories map[string]*extract.History // those that it has read, by absolute path
 
@@ -74,16 +72,13 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 
 	// Earlier attempts decide whether this one resumes.
 	earlier := AllStages(q.UserRepo)
-	former, began := formerRecord(q.Repo, q.Ref, q.Out)
-	if former != "" {
-		q.Began = began
-	} else if q.Foreign {
+	if q.Foreign {
 		if err := checkGiven(q.Out, q.Record); err != nil {
 			return extract.Result{}, err
 		}
 	}
 
-	d := &download{Request: q, earlier: earlier, former: former, meter: q.StartMeter(), root: q.Ref, link: Stage{repo: q.Repo}}
+	d := &download{Request: q, earlier: earlier, meter: q.StartMeter(), root: q.Ref, link: Stage{repo: q.Repo}}
 	d.histories = make(map[string]*extract.History)
 	done, err := d.run(ctx)
 	d.meter.End()
@@ -124,7 +119,6 @@ func (d *download) linkStage(r extract.Record, path string) {
 	d.link.Record = r
 	d.link.Path = path
 	d.link.save()
-	_ = outfile.Remove(d.former) // the journal replaces it
 }
 
 // cleanUp removes a stage that cannot be resumed, and the traces of an earlier download whose stage this one has

@@ -101,22 +101,5 @@ func AllStages(repo string) []Stage {
 	return list
 }
 
-// formerRecord returns the file in which release 0.2 has recorded an unfinished get of ref to out, and when that
-// began. The file is "" if there is none.
-func formerRecord(repo, ref, out string) (file string, began time.Time) {
-	target, _ := filepath.Abs(out)
-	dir, _ := filepath.EvalSymlinks(filepath.Dir(target))
-	sum := sha256.Sum256([]byte(filepath.Join(dir, filepath.Base(target))))
-	file = filepath.Join(repo, "unfinished-get-"+hex.EncodeToString(sum[:16]))
-	var r struct {
-		Ref   string
-		Since time.Time // zero if the target was new
-	}
-	if text, _ := os.ReadFile(file); json.Unmarshal(text, &r) != nil || r.Ref != ref {
-		return "", began
-	}
-	return file, r.Since.Add(time.Nanosecond)
-}
-
 // TrashNotes returns mirror.Options.TrashNotes for the followers of this user.
 func TrashNotes() string { return cacheFolder() }

@@ -78,9 +78,8 @@ func FollowerRepo(source, dir string) string {
 	return cachedRepo(fmt.Sprintf("live-%x", sum[:10]))
 }
 
-// cachedRepo returns the folder of a disposable repo. Its name ends in the repo format, so that an earlier release,
-// which would refuse the repo, makes one of its own. A repo left by such a release is moved there, with its key and
-// progress.
+// cachedRepo returns the folder of a disposable repo. Its name ends in the repo format. A repo from before format 3 has
+// none in its name, and is moved there with its key and progress.
 func cachedRepo(name string) string {
 	earlier := filepath.Join(cacheFolder(), keptPrefix+name)
 	current := fmt.Sprintf("%s-f%d", earlier, repodir.Format)
