@@ -135,7 +135,7 @@ func newRoutes(b *backend, hosts *hosts, o Options, deserialized bool) routes {
 		DisableHTMLErrors:     true, // fail writes them
 		NoDNSLink:             len(o.Sites) == 0,
 		PublicGateways:        hosts.gateways(deserialized),
-		MaxRequestDuration:    o.RequestDurationMax,
+		MaxRequestDuration:    requestDurationMax,
 		MetricsRegistry:       o.Metrics,
 	}
 	paths := gateway.NewHandler(c, b)

@@ -25,16 +25,16 @@ func newNames(values records, dns Resolver) (namesys.NameSystem, error) {
 	}
 	links := &dnsCache{dns: dns, domains: make(map[string]*domain)}
 	options := []namesys.Option{namesys.WithMaxCacheTTL(namesCacheTTLMax), namesys.WithDNSResolverWithTTL(links.lookup)}
-	if _, caches := values.names.(CachingNames); !caches {
+	if _, caches := values.names.(cachingNames); !caches {
 		options = append(options, namesys.WithCache(namesCacheMax))
 	}
 	names, err := namesys.NewNameSystem(values, options...)
 	return explicitTTL{names}, err
 }
 
-// CachingNames is Names with a cache of its own, which knows when its node publishes. The gateway then caches no
+// cachingNames is Names with a cache of its own, which knows when its node publishes. The gateway then caches no
 // record, so a publication shows at once. *node.Node implements it.
-type CachingNames interface {
+type cachingNames interface {
 	Names
 	// GetCachedValue is GetValue, but may answer from the cache.
 	GetCachedValue(ctx context.Context, key string) ([]byte, error)
@@ -62,7 +62,7 @@ func (r records) GetValue(ctx context.Context, key string, _ ...routing.Option) 
 		return nil, routing.ErrNotFound
 	}
 	get := r.names.GetValue
-	if caching, ok := r.names.(CachingNames); ok {
+	if caching, ok := r.names.(cachingNames); ok {
 		get = caching.GetCachedValue
 	}
 	value, err := get(ctx, key)

@@ -13,7 +13,8 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
-// Names looks up IPNS records. *dht.DHT implements it.
+// Names looks up IPNS records. *dht.DHT implements it. If it also has the method GetCachedValue of *node.Node, the
+// gateway calls that and caches no record itself.
 type Names interface {
 	// GetValue returns the record under key, which is "/ipns/" and the binary name. The gateway validates the record.
 	GetValue(ctx context.Context, key string) ([]byte, error)
@@ -27,6 +28,9 @@ type Resolver interface {
 
 // ConcurrencyDefault is the default of Options.ConcurrencyMax.
 const ConcurrencyDefault = 128
+
+// requestDurationMax limits a request's total duration.
+const requestDurationMax = 12 * time.Hour
 
 // Options configure a gateway. The zero value serves localhost and loopback addresses, and resolves no IPNS names.
 type Options struct {
@@ -86,12 +90,9 @@ type Options struct {
 	// It starts again while a block is arriving, if the source has a method Received() (finished, unfinished int64).
 	RetrievalTimeout time.Duration
 
-	// PauseMax is how long a client may stop reading. Default: RetrievalTimeout if set, else RequestDurationMax, so
-	// that a paused video can resume.
+	// PauseMax is how long a client may stop reading. Default: RetrievalTimeout if set, else the 12 h that a request
+	// may last, so that a paused video can resume.
 	PauseMax time.Duration
-
-	// RequestDurationMax limits a request's total duration. Default 12 h.
-	RequestDurationMax time.Duration
 
 	// ConcurrencyMax limits concurrent requests; further ones get status 429. Requests of paused clients do not
 	// count. Default: ConcurrencyDefault.
@@ -111,14 +112,11 @@ type Options struct {
 
 func (o Options) withDefaults() Options {
 	// The order matters: PauseMax defaults to RetrievalTimeout only if the caller has set that.
-	if o.RequestDurationMax <= 0 {
-		o.RequestDurationMax = 12 * time.Hour
-	}
 	if o.PauseMax <= 0 {
 		o.PauseMax = o.RetrievalTimeout
 	}
 	if o.PauseMax <= 0 {
-		o.PauseMax = o.RequestDurationMax
+		o.PauseMax = requestDurationMax
 	}
 	if o.RetrievalTimeout <= 0 {
 		o.RetrievalTimeout = 30 * time.Second

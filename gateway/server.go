@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// AddrDefault is the address that Listen uses if addr is empty.
-	AddrDefault = "127.0.0.1:8080"
+	// addrDefault is the address that Listen uses if addr is empty.
+	addrDefault = "127.0.0.1:8080"
 	// portsMax is the number of ports that Listen tries.
 	portsMax = 16
 )
@@ -41,7 +41,7 @@ func ListenFixed(addr string) (net.Listener, error) { return listen(addr, 1) }
 
 func listen(addr string, ports uint64) (net.Listener, error) {
 	if addr == "" {
-		addr = AddrDefault
+		addr = addrDefault
 	}
 	host, service, err := net.SplitHostPort(addr)
 	if err != nil {
