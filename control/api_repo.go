@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -9,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -61,9 +59,8 @@ func (s *server) backup(ctx context.Context, r *request, w *dataWriter) error {
 			r.refuse("have", err)
 		}
 	}
-	format := cmp.Or(int(r.number("format", 8)), 2) // clients that name none know no later one
 	if r.err != nil {
 		return r.err
 	}
-	return adapter.Of(s.node).BackupAs(ctx, w, have, format)
+	return s.node.Backup(ctx, w, have)
 }

@@ -40,7 +40,6 @@ type BrowserRoute struct {
 type ShareOptions struct {
 	Expires time.Duration // lifetime of the ticket; 0: no expiry
 	Public  bool          // the CID is advertised, and served to any peer
-	Legacy  bool          // older versions can read the ticket; any peer with the CID is served
 
 	Internet bool // the ticket's holders meet through the public IPFS network
 
@@ -61,7 +60,7 @@ func (o *ShareOptions) addTo(q url.Values) {
 	}
 	q.Set("share", "true")
 	q.Set("public", strconv.FormatBool(o.Public))
-	q.Set("private", strconv.FormatBool(!o.Public && !o.Legacy))
+	q.Set("private", strconv.FormatBool(!o.Public)) // release 0.6.0 needs it
 	setFlag(q, "internet", o.Internet)
 	setFlag(q, "update", o.Update)
 	if o.Live != "" {
@@ -179,17 +178,16 @@ func shareOf(s node.Share) Share {
 	return x
 }
 
-// share reads the share options of an add, or returns nil if it does not share. The share is private unless the client
-// says otherwise: by public, or by private=false for a legacy ticket.
+// share reads the share options of an add, or returns nil if it does not share. The share is private unless
+// public is set.
 func (p *params) share() *node.ShareOptions {
 	if !p.flag("share") {
 		return nil
 	}
 	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public"), Internet: p.flag("internet"),
 		Live: p.text("live"), Update: p.flag("update")}
-	o.Legacy = p.text("private") != "" && !p.flag("private")
-	if o.Public && (o.Internet || o.Live != "") { // a client that knows these parameters proves tickets
-		o.Legacy = false
+	if p.text("private") != "" && !p.flag("private") && !o.Public {
+		p.refuse("private", errors.New("legacy tickets are no longer issued; share privately, or with public=true"))
 	}
 	if text := p.text("expires"); text != "" {
 		life, err := time.ParseDuration(text)

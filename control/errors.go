@@ -192,7 +192,6 @@ func baseClasses() []class {
 		{CodeUsage, "to download private content: p2pnode get TICKET; to make it public: p2pnode pin add --with-private CID", false, is(node.ErrPrivate)},
 		{CodeUsage, "to open a document: p2pnode doc open TICKET", false, is(ticket.ErrForDoc)},
 		{CodeUsage, "to download a file or folder: p2pnode get TICKET", false, is(ticket.ErrForFile)},
-		{CodeUsage, "use either --legacy-ticket or --internet", false, is(ticket.ErrLegacyInternet)},
 		{CodeUsage, "pass one ticket at a time", false, is(ticket.ErrSeveral)},
 		{CodeUsage, "install that version of p2pnode, or a later one", false, is(ticket.ErrNewer)},
 		{CodeUsage, "copy the whole ticket again", false, is(ticket.ErrDamaged, ticket.ErrTicket)},

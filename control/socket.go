@@ -36,7 +36,6 @@ func Listen(repo string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on the control socket: %w", err)
 	}
-	repodir.AdmitOldCommands(repo)
 	return buffered{l}, nil
 }
 

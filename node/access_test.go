@@ -179,7 +179,7 @@ func TestPinOverridesTicket(t *testing.T) {
 	_, err = n.Add(ctx, bytes.NewReader(data), node.AddOptions{NoPin: true})
 	must.Succeed(t, err)
 	stranger.expect("added without a pin", n, false, blocks...)
-	legacy := shared(t, n, data, node.ShareOptions{Legacy: true})
+	legacy := sharedByLegacyTicket(t, n, data)
 	stranger.expect("legacy ticket", n, true, blocks...)
 	_, err = n.Withdraw(ctx, legacy)
 	must.Succeed(t, err)
@@ -205,8 +205,8 @@ func TestOrphansStayPrivate(t *testing.T) {
 	stranger.expect("being added", awaitStored(t, n, first.Cid), false, first.Cid)
 	a.Abort()
 	orphans := []cid.Cid{first.Cid}
-	for i, terms := range []node.ShareOptions{{}, {Legacy: true}} {
-		root := parsed(t, shared(t, n, randomBytes(byte(3+i), 2<<20), terms)).Root
+	for _, text := range []string{shared(t, n, randomBytes(3, 2<<20), node.ShareOptions{}), sharedByLegacyTicket(t, n, randomBytes(4, 2<<20))} {
+		root := parsed(t, text).Root
 		orphans = append(orphans, family(t, n, root)...)
 		must.Succeed(t, n.Unshare(ctx, root))
 	}

@@ -34,7 +34,7 @@ var (
 func (n *Node) openAttachments(ctx context.Context, o Options) (err error) {
 	frees := o.FreeAttachments && !n.readOnly
 	n.attachments, err = attach.Open(ctx, attach.Options{
-		State: n.format2State(), Collector: n.collector, Blocks: n.access, Life: n.life, Logger: n.log,
+		State: n.state, Collector: n.collector, Blocks: n.access, Life: n.life, Logger: n.log,
 		ReadOnly: n.readOnly, FetchAll: o.FetchAttachments, Free: frees,
 	})
 	if err == nil && frees {
@@ -190,7 +190,7 @@ func (n *Node) PendingAttachments(ctx context.Context, doc commit.ID) (missing, 
 }
 
 // ConfirmAttachments asks a document's connected members and keepers which of this node's attachments they have in
-// full, and records that for [Node.Attachments]. Earlier releases do not answer.
+// full, and records that for [Node.Attachments].
 func (n *Node) ConfirmAttachments(ctx context.Context, doc commit.ID) error {
 	return n.withDoc(ctx, "confirm attachments", doc, n.attachments.Confirm)
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node/internal/backup"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
@@ -44,11 +43,6 @@ type SavedSegment struct {
 // It first fetches the attachments that the node lacks. If one that a document shows stays missing, the tar has all the rest, and
 // the error is [ErrAttachmentsMissing].
 func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) error {
-	return adapterAPI{n}.BackupAs(ctx, w, have, repodir.Format)
-}
-
-// BackupAs is Backup for a reader that knows the repo formats up to the given one.
-func (n adapterAPI) BackupAs(ctx context.Context, w io.Writer, have []SavedSegment, format int) error {
 	_ = n.flushMFS(ctx)
 	return n.do(ctx, "back up", func(ctx context.Context) error {
 		state, ok := n.state.(*repo.State)
@@ -71,7 +65,7 @@ func (n adapterAPI) BackupAs(ctx context.Context, w io.Writer, have []SavedSegme
 		}
 
 		source := backup.Source{Dir: n.dir, ReadOnly: n.readOnly, Disk: n.disk, State: state, Collector: n.collector,
-			Denylists: denylists, PSK: n.confinement.psk, Format: format}
+			Denylists: denylists, PSK: n.confinement.psk}
 		if err := source.Write(ctx, w, segments); err != nil {
 			return err
 		}

@@ -6,15 +6,15 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
+	"github.com/p2pnode/p2pnode/internal/testbed/badgerstate"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -108,25 +108,19 @@ func TestDenylistsTravelWithTheBlocks(t *testing.T) {
 	}
 }
 
-// A command of an earlier release asks the daemon for a backup, and restores it by itself.
-func TestBackupsOfBothFormatsAlternate(t *testing.T) {
+func TestABackupOfFormat2IsRestoredAndUpdated(t *testing.T) {
 	b := newBackedUp(t)
-	writeIn(t, b.repo, "denylists/a.deny", "# empty\n")
-	for _, format := range []int{2, 3, 2, 2} {
-		var stream bytes.Buffer
-		b.with(t, func(n *node.Node) { must.Succeed(t, adapter.Of(n).BackupAs(t.Context(), &stream, nil, format)) })
-		must.Succeed(t, take(b.backup, stream.Bytes()))
-		latest := format == repodir.Format
-		version, err := repodir.ReadVersion(b.backup)
-		if err != nil || (version == 3) != latest || inPebble(b.backup) != latest {
-			t.Errorf("format %d: the backup has version %d and the state %v: %v", format, version, matches(b.backup, "state/*"), err)
-		}
-		if strings.Contains(stream.String(), "denylists/") != latest {
-			t.Errorf("format %d: only the latest readers accept denylists", format)
-		}
-		b.check(t)
+	b.with(t, func(n *node.Node) { backUp(t, n, b.backup) })
+	state, old := filepath.Join(b.backup, "state"), filepath.Join(t.TempDir(), "state")
+	saved := must.Get(repo.ReadState(state))
+	badgerstate.Write(t, old, saved)
+	must.Succeed(t, saved.Close(), os.RemoveAll(state), os.Remove(state+repo.MarkSuffix), os.Rename(old, state))
+	writeIn(t, b.backup, "version", "2\n")
+	b.check(t)
+
+	b.with(t, func(n *node.Node) { backUp(t, n, b.backup) })
+	if version, err := repodir.ReadVersion(b.backup); version != repodir.Format || !inPebble(b.backup) {
+		t.Errorf("the backup has version %d and the state %v: %v", version, matches(b.backup, "state/*"), err)
 	}
-	if got := countPins(t, mustOpen(t, b.backup)); got != 1 || !inPebble(b.backup) {
-		t.Errorf("the old backup, opened as a repo, has %d pins and the state %v", got, matches(b.backup, "state/*"))
-	}
+	b.check(t)
 }

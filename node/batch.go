@@ -50,7 +50,7 @@ type batch struct {
 func newBatch(n *Node, o AddOptions) *batch {
 	b := &batch{node: n, lease: n.store.Lease(), label: func(context.Context, []cid.Cid) error { return nil }, done: func() {}}
 	if o.Share.private() {
-		b.label, b.done = n.hide, n.access.Use(access.Label{Origin: access.Added})
+		b.label, b.done = n.access.Hide, n.access.Use(access.Label{Origin: access.Added})
 	} else if o.NoPin {
 		b.label = n.access.Publish
 	}

@@ -16,8 +16,6 @@ func blocksMethods() []method {
 		{"node.Node.Peering", varies, nil},
 		{"node.Node.RemovePeering", 0, func(f *fixture) []any { return []any{f.stranger} }},
 		{"node.Node.Disconnect", 0, func(f *fixture) []any { return []any{f.stranger} }},
-		{"node.Node.FindPin", 0, ofDir},
-		{"node.Node.GCEach", varies, with(func(cid.Cid) {})},
 		{"node.Node.Identify", varies, func(f *fixture) []any { return []any{f.peer.ID()} }},
 		{"node.Node.NewBlockWriter", 0, nil},
 		{"node.Node.PinDirect", 0, func(f *fixture) []any { return []any{cid.NewCidV1(cid.Raw, f.file.Hash()), "name"} }},

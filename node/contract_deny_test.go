@@ -6,7 +6,6 @@ func denyMethods() []method {
 		{"node.Node.DenylistWarnings", reports, with()},
 		{"node.Node.CheckName", reports | takesZero, with("example.org", "path")},
 		{"node.Node.CheckPath", reports, ofPath},
-		{"node.Node.LocatePeer", varies, func(f *fixture) []any { return []any{f.n.ID()} }},
 		{"node.Node.IsPublished", 0, ofDir},
 	}
 }

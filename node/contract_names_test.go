@@ -11,7 +11,6 @@ import (
 
 // namesMethods returns the rows of methods for keys, names and pubsub.
 func namesMethods() []method {
-	ofRecord := func(f *fixture) []any { r := f.published(); return []any{r.Name, r.Data} }
 	ofName := func(f *fixture) []any { return []any{f.published().Name, node.ResolveOptions{}} }
 	return []method{
 		{"node.Node.ExportKey", varies, func(f *fixture) []any { return []any{f.newKey(), node.ExportOptions{}} }},
@@ -20,19 +19,14 @@ func namesMethods() []method {
 		{"node.Node.ImportKey", varies, func(f *fixture) []any {
 			return []any{rand.Text(), must.Get(f.n.ExportKey(f.t.Context(), f.newKey(), node.ExportOptions{}))}
 		}},
-		{"node.Node.ImportNameRecord", varies, ofRecord},
 		{"node.Node.Keys", 0, nil},
-		{"node.Node.LookupName", varies, ofName},
 		{"node.Node.Names", varies, nil}, // Pending ends in the background
 		{"node.Node.PublishName", varies, func(f *fixture) []any { return []any{f.dir.String(), node.PublishOptions{}} }},
-		{"node.Node.PutNameRecord", varies, ofRecord},
 		{"node.Node.RemoveKey", varies, func(f *fixture) []any { return []any{f.newKey()} }},
 		{"node.Node.RenameKey", varies, func(f *fixture) []any { return []any{f.newKey(), rand.Text(), false} }},
 		{"node.Node.ResolveName", 0, ofName},
 		{"node.Node.ResolvePath", 0, func(f *fixture) []any { return []any{"/ipns/" + f.published().Name + "/film"} }},
-		{"node.Node.SignMessage", 0, func(*fixture) []any { return []any{node.SelfKey, []byte("message")} }},
 
-		{"node.Node.PostMessage", varies, func(*fixture) []any { return []any{"news", []byte("message")} }},
 		{"node.Node.PublishMessage", varies, func(*fixture) []any { return []any{"news", []byte("message")} }},
 		{"node.Node.Subscribe", waits | takesZero, with("quiet", func() {})}, // a message to "news" may still be on its way
 		{"node.Node.TopicPeers", varies, with("news")},

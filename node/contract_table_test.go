@@ -59,7 +59,7 @@ func ofEdit(*fixture) []any   { return []any{edit} }
 func edit(tx *crdt.Tx) error { tx.Set("key", rand.Text()); return nil }
 
 // methods lists every exported method of node, gossip and crdt/replica, and those of Node.FS.
-var methods = slices.Concat(baseMethods, privateMethods(), membersMethods(), syncMethods(), horizonMethods(), keeperMethods(), attachMethods(), mfsMethods(), followMethods(), denyMethods(), blocksMethods(), namesMethods(), liveMethods(), workspaceMethods())
+var methods = slices.Concat(baseMethods, privateMethods(), membersMethods(), syncMethods(), horizonMethods(), keeperMethods(), attachMethods(), followMethods(), denyMethods(), blocksMethods(), namesMethods(), liveMethods(), workspaceMethods())
 
 var baseMethods = []method{
 	{"node.Node.Add", 0, func(*fixture) []any {
@@ -67,7 +67,6 @@ var baseMethods = []method{
 	}},
 	{"node.Node.Addrs", varies, nil},
 	{"node.Node.AllowPeer", 0, func(f *fixture) []any { return []any{f.stranger} }},
-	{"node.Node.Assemble", varies, ofPath},
 	{"node.Node.Backup", 0, func(*fixture) []any { return []any{io.Discard, []node.SavedSegment{{Name: "none"}}} }},
 	{"node.Node.BanPeer", 0, func(f *fixture) []any { return []any{f.stranger} }},
 	{"node.Node.CheckRoom", 0, func(f *fixture) []any { return []any{int64(1), []cid.Cid{f.file}} }},
@@ -160,7 +159,6 @@ var baseMethods = []method{
 	{"node.Importer.Close", closes, nil},
 	{"node.Importer.Pin", 0, func(f *fixture) []any { return []any{[]cid.Cid{f.file}} }},
 
-	{"node.Session.Fetch", 0, func(f *fixture) []any { return []any{f.dir, exchange.Forward, []cid.Cid{f.file}} }},
 	{"node.Session.FetchDAG", 0, func(f *fixture) []any { return []any{f.dir, exchange.FetchOptions{Stops: []cid.Cid{f.file}}} }},
 	{"node.Session.Get", 0, ofDir},
 	{"node.Session.Hold", 0, ofDir},

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/fsio/dirlock"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
@@ -85,28 +84,6 @@ func TestACopyByHardLinksLeavesTheOriginalAlone(t *testing.T) {
 	}
 	if _, err := n.Local().Get(t.Context(), later.Cid); !errors.Is(err, block.ErrNotFound) {
 		t.Errorf("the copy's block in the original: got %v, want ErrNotFound", err)
-	}
-}
-
-// Release 0.4.0 takes no lock on its state, but has its log open.
-func TestAWriterWithoutALockIsNoticed(t *testing.T) {
-	dir, _, _ := repoWithPin(t)
-	link, elsewhere := filepath.Join(dir, "state"), filepath.Join(t.TempDir(), "elsewhere")
-	if err := errors.Join(os.Rename(link, elsewhere), os.Symlink(elsewhere, link)); err != nil {
-		t.Fatal(err)
-	}
-	log, err := os.Create(filepath.Join(elsewhere, "000099.log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	if !dirlock.HasWriter(log.Name()) {
-		t.Skip("this file system has no leases")
-	}
-
-	_, err = node.Open(t.Context(), node.Options{Repo: dir, Offline: true})
-	if _, ok := errors.AsType[*node.LockedError](err); !ok {
-		t.Errorf("got %v, want a LockedError", err)
 	}
 }
 

@@ -143,7 +143,7 @@ func TestIsPublished(t *testing.T) {
 		part: true,
 		add("cached", node.AddOptions{NoPin: true}):                             false,
 		add("private", node.AddOptions{Share: &node.ShareOptions{}}):            false,
-		add("legacy", node.AddOptions{Share: &node.ShareOptions{Legacy: true}}): false,
+		must.Get(n.AddWithLegacyTicket(ctx, []byte("legacy"))):                  false,
 		add("public", node.AddOptions{Share: &node.ShareOptions{Public: true}}): true,
 	} {
 		if must.Get(n.IsPublished(ctx, c)) != want {

@@ -10,7 +10,7 @@
 //
 // # Tasks
 //
-// The first method of each group has an example. Deprecated methods are left out.
+// The first method of each group has an example.
 //
 //   - Add files: [Node.Add] for a file, [Node.NewAdd] for a directory; [Node.CheckRoom], [Node.InPlace]. Advertise
 //     them: [Node.Provide], [Node.ProvideAll], [Node.Offer].

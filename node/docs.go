@@ -49,7 +49,7 @@ func (n *Node) prepareDocs(k crypto.PrivKey, o Options) {
 		d.refusal = ErrKeyType
 	}
 	d.options = replica.Options{Store: n.guardedState(), Key: ed25519.PrivateKey(raw), Window: o.DocWindow, TrashTime: o.TrashTime, Host: n.host,
-		OnFault: n.scores.Report, BeforePrivate: n.upgrade, Keep: n.keepOptions(o), AutoCompact: o.AutoCompact, Logger: o.Logger,
+		OnFault: n.scores.Report, Keep: n.keepOptions(o), AutoCompact: o.AutoCompact, Logger: o.Logger,
 		HasUnsent: n.hasUnsent, BeforeErase: n.removeReadings, OnServing: sync.OnceFunc(func() { close(d.serving) })}
 	if n.topics != nil {
 		d.options.Topics, d.options.Locator = n.topics, internet.Members{Documents: n.topics, DHT: n.dht}

@@ -1,11 +1,15 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"time"
 
+	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+
+	"github.com/p2pnode/p2pnode/node/internal/access/share"
 )
 
 // SeeClock is as if a peer had said that its clock is ahead.
@@ -29,3 +33,16 @@ func (n *Node) BackOff(p peer.AddrInfo) {
 
 // Greet is as if mDNS had found a peer.
 func (n *Node) Greet(ctx context.Context, p peer.AddrInfo) { n.greet(ctx, p) }
+
+// AddWithLegacyTicket stores a share as releases up to 0.6.0 could make it.
+func (n *Node) AddWithLegacyTicket(ctx context.Context, data []byte) (cid.Cid, error) {
+	root, err := n.Add(ctx, bytes.NewReader(data), AddOptions{NoPin: true})
+	if err != nil {
+		return cid.Undef, err
+	}
+	s, err := n.shares.Issue(ctx, share.Share{Cid: root.Cid, Size: root.Size}, share.Ticket{Legacy: true})
+	if err != nil {
+		return cid.Undef, err
+	}
+	return root.Cid, n.provide(ctx, s.Root().Advertise...)
+}

@@ -25,14 +25,11 @@ const fileProblemsMax = 1000
 func (n *Node) openFiles(ctx context.Context, copies blockstore.Store) (err error) {
 	n.files, err = inplace.Open(ctx, inplace.Options{Copies: copies, State: n.state, Indexes: n.indexes, Logger: n.log,
 		Stored: func(c cid.Cid) { n.neighbours.Stored(c) },
-		BeforeSave: func(ctx context.Context) error {
+		BeforeSave: func(context.Context) error {
 			if n.readOnly {
 				return ErrReadOnly
 			}
-			if err := n.upgrade(); err != nil {
-				return err
-			}
-			return n.collector.RecordInPlace(ctx)
+			return nil
 		}})
 	return err
 }

@@ -210,16 +210,11 @@ func TestBackupHoldsReferences(t *testing.T) {
 	mustReceive(t, online(t, node.Options{}), must.Get(n.Ticket(t.Context(), root)), data)
 }
 
-func TestInPlaceFilesStopTheCollectionOfEarlierBuilds(t *testing.T) {
-	store := dssync.MutexWrap(ds.NewMapDatastore())
-	n := online(t, node.Options{State: store, Offline: true})
-	named := func() bool {
-		return bytes.Contains(must.Get(store.Get(t.Context(), ds.NewKey("/retention"))), []byte("in-place"))
-	}
-	before := named()
-	if addInPlace(t, n, userFile(t, []byte("text")), node.AddOptions{}); before || !named() {
-		t.Error("the repo must name the kind from its first use on")
-	}
+// Releases up to 0.6.0 have recorded in-place files as a kind of root.
+func TestTheKindOfInPlaceFilesStopsNoCollection(t *testing.T) {
+	state := dssync.MutexWrap(ds.NewMapDatastore())
+	must.Succeed(t, state.Put(t.Context(), ds.NewKey("/retention"), []byte(`{"kinds":["pin","in-place file"]}`)))
+	must.Get(online(t, node.Options{State: state, Offline: true}).GC(t.Context(), node.GCOptions{}))
 }
 
 func TestCheckRoomCountsWhatIsStoredOrEvictable(t *testing.T) {

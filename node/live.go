@@ -29,8 +29,8 @@ var ErrLiveTerms = share.ErrLiveTerms
 
 // publish makes the DAG that s describes the newest version of a live share.
 func (n *Node) publish(ctx context.Context, s share.Share, terms share.Ticket, o ShareOptions) (share.Share, error) {
-	if o.Legacy || o.Live == "" || len(o.Live) > liveSizeMax {
-		return s, fmt.Errorf("%w: it is no legacy ticket, and its share has an identity of 1 to %d bytes", ErrLiveTerms, liveSizeMax)
+	if o.Live == "" || len(o.Live) > liveSizeMax {
+		return s, fmt.Errorf("%w: its share has an identity of 1 to %d bytes", ErrLiveTerms, liveSizeMax)
 	}
 	defer n.versionAdded(ctx)
 	defer n.store.Hold(s.Cid)() // the add protects only the blocks that it has written

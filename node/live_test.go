@@ -171,7 +171,7 @@ func TestLiveTermsAndWithdrawal(t *testing.T) {
 		return err
 	}
 	text := publishText(t, publisher, "one", node.ShareOptions{})
-	for _, o := range []node.ShareOptions{{Public: true}, {Legacy: true}, {Internet: true}, {Expires: time.Now().Add(time.Hour)}} {
+	for _, o := range []node.ShareOptions{{Public: true}, {Internet: true}, {Expires: time.Now().Add(time.Hour)}} {
 		if err := add(o); !errors.Is(err, node.ErrLiveTerms) {
 			t.Errorf("%+v: %v", o, err)
 		}

@@ -28,7 +28,7 @@ func (n adapterAPI) SetMFSRoot(ctx context.Context, old, next adapter.MFSRoot) e
 			err = block.ErrUndefined
 		} else if n.readOnly {
 			err = ErrReadOnly
-		} else if err = n.upgrade(); err == nil {
+		} else {
 			err = n.mfs.Swap(ctx, mfsroot.Record(old), mfsroot.Record(next))
 		}
 		if errors.Is(err, mfsroot.ErrChanged) {

@@ -131,7 +131,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.openAttachments(ctx, o); err != nil {
 		return nil, err
 	}
-	if n.mfs, err = mfsroot.Open(ctx, n.collector, n.format2State(), n.readOnly); err != nil {
+	if n.mfs, err = mfsroot.Open(ctx, n.collector, n.state, n.readOnly); err != nil {
 		return nil, err
 	}
 

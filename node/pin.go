@@ -53,11 +53,11 @@ func (n *Node) openPins(ctx context.Context) (err error) {
 		return err
 	}
 	n.collector.Add(n.pins)
-	if n.directPins, err = pin.OpenDirect(ctx, n.collector, n.format2State(), n.readOnly); err != nil {
+	if n.directPins, err = pin.OpenDirect(ctx, n.collector, n.state, n.readOnly); err != nil {
 		return err
 	}
 	n.following = &following{stop: make(map[cid.Cid]context.CancelFunc)}
-	n.following.pins, err = pin.OpenFollowing(ctx, n.collector, n.format2State(), n.readOnly)
+	n.following.pins, err = pin.OpenFollowing(ctx, n.collector, n.state, n.readOnly)
 	n.background("following pins", n.resumeMoving)
 	return err
 }

@@ -86,9 +86,6 @@ func (n *Node) hasPublicSource(ctx context.Context, c cid.Cid, origin access.Ori
 
 // putPrivatePin records the private pin of a DAG that is here. Like a share, it hides the blocks that were cached before.
 func (n *Node) putPrivatePin(ctx context.Context, root cid.Cid, name string) error {
-	if err := n.upgrade(); err != nil {
-		return err
-	}
 	if err := n.access.Protect(ctx, root); err != nil {
 		return err
 	}

@@ -112,11 +112,11 @@ func TestPublicReadAsksTheSenderOfAHiddenBlock(t *testing.T) {
 		hasBytes bool
 		want     bool
 	}{
-		"public":             {[]byte{1, 1}, true, true},
-		"private":            {[]byte{1, 0}, true, false},
-		"an earlier release": {[]byte{0, 0}, true, true},
-		"another program":    {nil, true, true},
-		"a word alone":       {[]byte{1, 1}, false, false},
+		"public":          {[]byte{1, 1}, true, true},
+		"private":         {[]byte{1, 0}, true, false},
+		"a refusal":       {[]byte{0, 0}, true, true},
+		"another program": {nil, true, true},
+		"a word alone":    {[]byte{1, 1}, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -165,10 +165,6 @@ func (n *Node) startCollector(ctx context.Context) error {
 		// The node still opens, so that GC can free the full disk.
 		n.log.Warn("repo upgrade is incomplete and will be retried", "err", err)
 	}
-	if err := n.upgradeForDownloads(); err != nil {
-		n.log.Warn("repo upgrade is incomplete and will be retried", "err", err)
-	}
-	n.closers = append(n.closers, n.upgradeForDownloads)
 	if n.disk != nil && n.disk.Stats().Blocks == 0 {
 		n.access.Settle(ctx) // costs nothing yet, and each command then counts its own roots
 	}

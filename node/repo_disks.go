@@ -9,7 +9,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
-	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/internal/fsio/volume"
 )
 
@@ -23,8 +22,7 @@ func (n *Node) checkBlocksPresent(ctx context.Context) error {
 	if len(absent) == 0 {
 		return ctx.Err()
 	}
-	n.indexes.Discard()               // they may have been made without the blocks
-	repodir.DismissOldCommands(n.dir) // a migration's fence goes with the abandoned store
+	n.indexes.Discard() // they may have been made without the blocks
 	err := fmt.Errorf("open blocks: %w: %s has none, but the repo has the %s %s",
 		disk.ErrMissing, filepath.Join(n.dir, "blocks"), absent[0].Kind, absent[0].Cid)
 	return errors.Join(err, n.disk.Abandon())

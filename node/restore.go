@@ -73,9 +73,6 @@ func (n *Node) Restore(ctx context.Context, paths []string, o RestoreOptions) (_
 	if n.readOnly {
 		return RestoreResult{}, fmt.Errorf("restore: %w", ErrReadOnly)
 	}
-	if err := n.upgrade(); err != nil { // the blocks are private until a public root reaches them
-		return RestoreResult{}, fmt.Errorf("restore: %w", err)
-	}
 
 	docs, err := n.docs.open(ctx)
 	if err != nil && !errors.Is(err, ErrKeyType) {

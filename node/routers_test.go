@@ -196,11 +196,16 @@ func TestStaleProviderIsLookedUp(t *testing.T) {
 
 func TestPrivateCIDsStayOffHTTP(t *testing.T) {
 	t.Parallel()
-	for name, terms := range map[string]node.ShareOptions{"ticket": {}, "legacy": {Legacy: true}} {
+	for name, legacy := range map[string]bool{"ticket": false, "legacy": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ctx, owner := t.Context(), online(t, node.Options{})
-			root := must.Get(owner.Add(ctx, bytes.NewReader(randomBytes(2, 3<<20)), node.AddOptions{Share: &terms})).Cid
+			var root cid.Cid
+			if legacy {
+				root = must.Get(owner.AddWithLegacyTicket(ctx, randomBytes(2, 3<<20)))
+			} else {
+				root = parsed(t, shared(t, owner, randomBytes(2, 3<<20), node.ShareOptions{})).Root
+			}
 			public := must.Get(owner.Add(ctx, strings.NewReader("public"), node.AddOptions{})).Cid
 			mirror := online(t, node.Options{Offline: true}) // it would serve the private blocks too
 			must.Get(mirror.Add(ctx, strings.NewReader("public"), node.AddOptions{}))
@@ -227,7 +232,7 @@ func TestPrivateCIDsStayOffHTTP(t *testing.T) {
 			})
 			// The public view asks for any CID that its caller has, unless that CID alone opens the content.
 			named, views := private, []*node.Node{n}
-			if terms.Legacy { // its parts have no labels, and are known only through its root
+			if legacy { // its parts have no labels, and are known only through its root
 				named = []cid.Cid{root}
 				views = append(views, n.Public())
 			}

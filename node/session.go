@@ -201,13 +201,6 @@ func (s *Session) Hold(root cid.Cid) (release func()) {
 	return s.store.Hold(root)
 }
 
-// Fetch is FetchDAG with its options given as an Order and stops.
-//
-// Deprecated: Use [Session.FetchDAG].
-func (s *Session) Fetch(root cid.Cid, o exchange.Order, stops ...cid.Cid) {
-	s.FetchDAG(root, exchange.FetchOptions{Sequential: o == exchange.Forward, OnDemand: o == exchange.Parts, Stops: stops})
-}
-
 // begins notes that the blocks which are requested next may lie below c.
 func (s *Session) begins(c cid.Cid) {
 	s.trace.Read(c)

@@ -10,7 +10,6 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 	"github.com/p2pnode/p2pnode/node/internal/access/receivers"
@@ -48,12 +47,9 @@ type ShareOptions struct {
 	Expires time.Time
 	// Public advertises the CID and serves it to everyone, as an add does.
 	Public bool
-	// Legacy issues a ticket for older builds, which lack ticket proofs. While it is valid, any peer that knows the
-	// CID can fetch the content.
-	Legacy bool
 	// Internet makes the ticket's holders meet through the public IPFS network, which is used only for relays and the
-	// ticket's rendezvous key. Peers there need the ticket, even with Public. It cannot be combined with Legacy or
-	// Options.PSK. Options.Internet makes it the default except for legacy tickets.
+	// ticket's rendezvous key. Peers there need the ticket, even with Public. It cannot be combined with Options.PSK.
+	// Options.Internet makes it the default.
 	Internet bool
 	// Live makes the content the newest version of a live share, whose ticket stays the same; see Node.Follow. It
 	// identifies the share in this repo, as a folder's path can, and is sent to no peer. The first add sets the terms,
@@ -63,7 +59,7 @@ type ShareOptions struct {
 	Update bool
 }
 
-func (o *ShareOptions) private() bool { return o != nil && !o.Public && !o.Legacy }
+func (o *ShareOptions) private() bool { return o != nil && !o.Public }
 
 // Share is content that peers fetch by ticket. It is kept like a pin while one of its tickets is valid.
 type Share struct {
@@ -74,7 +70,7 @@ type Share struct {
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero"`   // of the last ticket
 	Public  bool      `json:"public,omitempty"`   // has a public ticket
-	Legacy  bool      `json:"legacy,omitempty"`   // has a legacy ticket
+	Legacy  bool      `json:"legacy,omitempty"`   // has a ticket of release 0.6.0 or earlier that needs no proof
 	InPlace bool      `json:"in_place,omitempty"` // was shared with AddOptions.InPlace alone
 	Paused  bool      `json:"paused,omitempty"`   // has a paused ticket: see Node.ResumeShare
 
@@ -96,7 +92,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		return n.shares.Fate(ctx, root, id)
 	}
 	n.receivers = receivers.New(receivers.Options{State: n.state, Fate: fate, Logger: n.log})
-	n.holders, err = holders.Open(ctx, holders.Options{State: n.format2State(), Store: n.files.Known(), Blocks: n.access, Life: n.life, Logger: n.log,
+	n.holders, err = holders.Open(ctx, holders.Options{State: n.state, Store: n.files.Known(), Blocks: n.access, Life: n.life, Logger: n.log,
 		IsLeaf: n.files.IsLeaf, Denies: n.denylists.Denies, Keeps: n.keeps, Admitted: n.receivers.Note, Refused: n.receivers.Refused,
 		Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
 	if err != nil {
@@ -106,7 +102,6 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		State:     n.state,
 		Indexes:   n.indexes,
 		ReadOnly:  n.readOnly,
-		Upgrade:   n.upgrade,
 		Protect:   n.access.Protect,
 		Changed:   n.holders.Issued,
 		Ended:     n.receivers.Review,
@@ -115,14 +110,13 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		Logger:    n.log,
 
 		AcceptVersion: n.acceptVersion,
-		RecordLive:    func(ctx context.Context) error { return n.collector.Record(ctx, share.Previous{}) },
 	})
 	if err != nil {
 		return err
 	}
 
 	n.collector.Add(n.shares)
-	n.collector.AddOptional(share.Previous{Shares: n.shares})
+	n.collector.Add(share.Previous{Shares: n.shares})
 	n.collector.Watch(n.access.RootChanged)
 
 	n.background("keyring", func(context.Context) error { n.holders.Load(); return nil })
@@ -159,23 +153,15 @@ func (n *Node) share(ctx context.Context, root unixfs.Link, o ShareOptions, inPl
 	}
 	defer call.End(&err)
 
-	if o.Legacy && o.Internet {
-		return fmt.Errorf("share %s: %w", root.Cid, ticket.ErrLegacyInternet)
-	}
-	if !o.Legacy {
-		if o.Internet, err = n.wantsInternet(o.Internet); err == nil {
-			err = n.upgrade() // the first release would collect it
-		}
-		if err != nil {
-			return fmt.Errorf("share %s: %w", root.Cid, err)
-		}
+	if o.Internet, err = n.wantsInternet(o.Internet); err != nil {
+		return fmt.Errorf("share %s: %w", root.Cid, err)
 	}
 
 	s := share.Share{Cid: root.Cid, Size: root.Size, Folder: root.Type == unixfs.TypeDir, InPlace: inPlace}
 	if s.Folder {
 		s.Size = root.Tsize
 	}
-	terms := share.Ticket{Name: o.Name, Expires: o.Expires, Public: o.Public, Legacy: o.Legacy, Internet: o.Internet}
+	terms := share.Ticket{Name: o.Name, Expires: o.Expires, Public: o.Public, Internet: o.Internet}
 	if o.Live != "" || o.Update {
 		s, err = n.publish(ctx, s, terms, o)
 	} else {

@@ -11,7 +11,9 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -27,6 +29,21 @@ func shared(t *testing.T, n *node.Node, data []byte, o node.ShareOptions) string
 		t.Fatal(err)
 	}
 	return text
+}
+
+func sharedByLegacyTicket(t *testing.T, n *node.Node, data []byte) string {
+	t.Helper()
+	return must.Get(n.Ticket(t.Context(), must.Get(n.AddWithLegacyTicket(t.Context(), data))))
+}
+
+// Whoever knows a CID of such a share can read it, so no list for strangers has one.
+func TestListsOmitLegacyShares(t *testing.T) {
+	ctx, n := t.Context(), online(t, node.Options{})
+	sharedByLegacyTicket(t, n, randomBytes(1, 2<<20))
+	for c, err := range n.Public().Blocks(ctx) {
+		t.Errorf("the blocks include %s: %v", c, err)
+	}
+	must.Get(adapter.Of(n.Public()).GCEach(ctx, func(c cid.Cid) { t.Errorf("the collection names %s", c) }))
 }
 
 // Who knows nobody gets a file by a ticket alone.

@@ -25,8 +25,8 @@ type BrowserTicket struct {
 	Relay string `json:"relay,omitempty"`
 }
 
-// BrowserTicket adds a WebTransport address to one of the node's tickets. The result has the same secret and terms, and
-// earlier releases accept it. For an empty text it only checks that the node has such an address. The error is
+// BrowserTicket adds a WebTransport address to one of the node's tickets. The result has the same secret and terms.
+// For an empty text it only checks that the node has such an address. The error is
 // ErrNoBrowsers or ErrOffline.
 func (n *Node) BrowserTicket(ctx context.Context, text string) (BrowserTicket, error) {
 	return admitCall(ctx, n, "make ticket for browsers", func(ctx context.Context) (BrowserTicket, error) {

@@ -13,21 +13,22 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
-	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
+	"github.com/p2pnode/p2pnode/internal/testbed/badgerstate"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
 
-// The files version and blocks/VERSION. Builds of format 1 open a repo only with those of format1. A repo of format 3
-// still records the format that its content needs, for the backups that earlier releases ask for.
+// The files version and blocks/VERSION, as releases up to 0.6.0 have left them.
 var (
-	format1  = [2]string{"1\n", "p2pnode blocks 1\n"}
-	format2  = [2]string{"2\n", "p2pnode blocks 1, repo format 2\n"}
-	content1 = [2]string{"3\n", "p2pnode blocks 1; needs release 0.4.0\n"}
-	content2 = [2]string{"3\n", "p2pnode blocks 1; needs release 0.4.0, repo format 2\n"}
+	format1 = [2]string{"1\n", "p2pnode blocks 1\n"}
+	format2 = [2]string{"2\n", "p2pnode blocks 1, repo format 2\n"}
+	killed3 = [2]string{"1\n", "p2pnode blocks 1; needs release 0.4.0, repo format 2\n"}
 )
+
+// migrated returns those files after the migration, which changes only the first.
+func migrated(texts [2]string) [2]string { return [2]string{"3\n", texts[1]} }
 
 func formatFiles(dir string) [2]string {
 	return [2]string{filepath.Join(dir, "version"), filepath.Join(dir, "blocks", "VERSION")}
@@ -55,7 +56,9 @@ func unmigrated(t *testing.T, dir string, texts [2]string) (unpinned cid.Cid) {
 		t.Fatal(err)
 	}
 	old := filepath.Join(t.TempDir(), "state")
-	must.Succeed(t, state.Delete(t.Context(), ds.NewKey("/retention")), state.CopyTo(t.Context(), old, 1), state.Close())
+	must.Succeed(t, state.Delete(t.Context(), ds.NewKey("/retention")))
+	badgerstate.Write(t, old, state)
+	must.Succeed(t, state.Close())
 	must.Succeed(t, os.RemoveAll(filepath.Join(dir, "state")), os.Remove(filepath.Join(dir, "state.mark")))
 	err = os.CopyFS(filepath.Join(dir, "state"), os.DirFS(old))
 	for i, name := range formatFiles(dir) {
@@ -72,35 +75,10 @@ func sharePrivately(t *testing.T, n *node.Node) {
 	addText(t, n, "private", node.AddOptions{Share: &node.ShareOptions{}})
 }
 
-// Builds of format 1 can use a repo's backups until it holds something that they would mishandle.
-func TestFormat2BeginsOnFirstNeed(t *testing.T) {
-	share := func(o ...node.ShareOptions) func(*testing.T, *node.Node) {
-		return func(t *testing.T, n *node.Node) {
-			for _, o := range o {
-				addText(t, n, "shared", node.AddOptions{Share: &o})
-			}
-		}
-	}
-	for name, c := range map[string]struct {
-		use  func(*testing.T, *node.Node)
-		want [2]string
-	}{
-		"pin":                {func(t *testing.T, n *node.Node) { addText(t, n, "pinned", node.AddOptions{}) }, content1},
-		"document":           {func(t *testing.T, n *node.Node) { writeDoc(t, n, "notes", 1) }, content1},
-		"legacy ticket":      {share(node.ShareOptions{Legacy: true}), content1},
-		"two legacy tickets": {share(node.ShareOptions{Legacy: true}, node.ShareOptions{Legacy: true, Name: "other"}), content2},
-		"public ticket":      {share(node.ShareOptions{Public: true}), content2},
-		"private ticket":     {sharePrivately, content2},
-	} {
-		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			n := mustOpen(t, dir)
-			c.use(t, n)
-			wantFormat(t, dir, [2]string{format1[0], c.want[1]}) // as a kill leaves it
-			n.Close()
-			wantFormat(t, dir, c.want)
-		})
-	}
+func TestANewRepoHasItsFormatAtOnce(t *testing.T) {
+	dir := t.TempDir()
+	mustOpen(t, dir)
+	wantFormat(t, dir, migrated(format1))
 }
 
 // The cases are what a kill leaves before each step. Package retain tests those within the state.
@@ -115,7 +93,7 @@ func TestUpgradeKeepsUnpinnedBlocks(t *testing.T) {
 			n := mustOpen(t, dir)
 			sharePrivately(t, n)
 			n.Close()
-			wantFormat(t, dir, content2)
+			wantFormat(t, dir, migrated(texts))
 			n = mustOpen(t, dir)
 			cached, err := n.Add(t.Context(), bytes.NewReader(randomBytes(1, 8<<20)), node.AddOptions{NoPin: true})
 			if err := errors.Join(err, n.TrimCache(t.Context())); err != nil {
@@ -166,20 +144,32 @@ func TestUpgradeWaitsForAWritableDisk(t *testing.T) {
 			}
 			sharePrivately(t, n)
 			n.Close()
-			wantFormat(t, dir, content2)
+			wantFormat(t, dir, migrated(format1))
 		})
 	}
 }
 
-func TestOldCommandsAreAdmittedOnlyBehindTheFence(t *testing.T) {
-	dir := t.TempDir()
-	n := mustOpen(t, dir)
-	repodir.AdmitOldCommands(dir)
-	sharePrivately(t, n)
-	wantFormat(t, dir, [2]string{format1[0], content2[1]})
-	n.Close()
-	wantFormat(t, dir, content2)
+// The first command after an upgrade may be the gc that makes room.
+func TestARepoOfAKilledDaemonOpensOnAFullDisk(t *testing.T) {
+	mount, ok := smallDisk(t)
+	if !ok {
+		return
+	}
+	dir, filler := filepath.Join(mount, "repo"), filepath.Join(mount, "filler")
+	must.Succeed(t, mustOpen(t, dir).Close())
+	for i, name := range formatFiles(dir) {
+		must.Succeed(t, os.WriteFile(name, []byte(killed3[i]), 0o600))
+	}
 
+	fillUp(t, filler)
+	must.Succeed(t, mustOpen(t, dir).Close(), os.RemoveAll(filler))
+	mustOpen(t, dir)
+	wantFormat(t, dir, migrated(killed3))
+}
+
+func TestTheFenceOfALaterFormatIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	must.Succeed(t, mustOpen(t, dir).Close())
 	later := strings.Replace(format2[1], "format 2", "format 4", 1)
 	if err := os.WriteFile(formatFiles(dir)[1], []byte(later), 0o600); err != nil {
 		t.Fatal(err)

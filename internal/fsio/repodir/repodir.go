@@ -22,7 +22,7 @@ var ErrNoRepo = errors.New("no repo")
 
 // Format is the latest layout, and this program reads all earlier ones. files.go lists the files of a repo.
 //
-//   - Format 2 has the files of format 1, but roots that builds of format 1 would collect, or blocks that they would publish.
+//   - Format 2 has the files of format 1, more kinds of root, and private blocks.
 //   - Format 3 keeps its state in Pebble instead of badger. A repo moves to it when its state is first opened for writing.
 const Format = 3
 
@@ -44,22 +44,49 @@ func ReadVersion(dir string) (int, error) {
 	return v, nil
 }
 
-// ReadFormat returns the format of the repo in dir, by its version file and its fence. A missing file counts for nothing.
+// ReadFormat returns the format of the repo in dir. A missing file counts for nothing.
 func ReadFormat(dir string) (int, error) {
 	version, err := ReadVersion(dir)
 	if err != nil && !errors.Is(err, ErrNoRepo) {
 		return 0, err
 	}
-	fence, err := ReadFence(dir)
+	fenced, err := readFence(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return 0, err
+		return version, err
 	}
-	return max(version, fence.Format()), nil
+	return max(version, fenced), nil
 }
 
-// WriteVersion replaces the version file.
-func WriteVersion(dir string, v int) error {
-	return outfile.Write(versionPath(dir), fmt.Appendf(nil, "%d\n", v), outfile.Options{NewMode: 0o600})
+// readFence returns the format that the notes in blocks/VERSION give. A killed daemon of a release up to 0.6.0 leaves 1
+// in the version file, and the true format only there:
+//
+//	p2pnode blocks 1, repo format 2                        format 2
+//	p2pnode blocks 1; needs release 0.4.0, repo format 2   format 3
+func readFence(dir string) (int, error) {
+	text, err := os.ReadFile(filepath.Join(dir, "blocks", "VERSION"))
+	rest, number, _ := strings.Cut(strings.TrimSpace(string(text)), ", repo format ")
+	format, _ := strconv.Atoi(number)
+	if strings.HasSuffix(rest, "; needs release 0.4.0") {
+		return max(format, 3), err
+	}
+	return max(format, 1), err
+}
+
+// WriteFormat replaces the version file with one that says Format.
+func WriteFormat(dir string) error {
+	return outfile.Write(versionPath(dir), fmt.Appendln(nil, Format), outfile.Options{NewMode: 0o600})
+}
+
+// RaiseFormat makes sure that the repo in dir has Format. It replaces at most one file, atomically.
+func RaiseFormat(dir string) error {
+	if version, err := ReadVersion(dir); err != nil || version >= Format {
+		return err
+	}
+	err := WriteFormat(dir)
+	if format, _ := ReadFormat(dir); err != nil && format < Format {
+		return err
+	}
+	return nil // a repo whose fence has the format must open on a full disk too
 }
 
 // Holds reports whether dir is a repo, even a half-made one, a copy, or one of a newer release: it has a node's private

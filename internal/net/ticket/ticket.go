@@ -48,8 +48,6 @@ var (
 	ErrForDoc = errors.New("the ticket is for a document, not for a file or folder")
 	// ErrForFile means the ticket of a file where that of a document is wanted.
 	ErrForFile = errors.New("the ticket is for a file or folder, not for a document")
-	// ErrLegacyInternet means a request for an internet ticket that needs no proof.
-	ErrLegacyInternet = errors.New("a legacy ticket cannot be an internet ticket")
 	// ErrExpired means a ticket whose time is over.
 	ErrExpired = errors.New("the ticket has expired")
 	// ErrWithdrawn means a ticket that its issuer no longer accepts.

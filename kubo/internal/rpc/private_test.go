@@ -112,9 +112,8 @@ func TestOwnDagCannotReachAPrivateChild(t *testing.T) {
 	wantPrivate(t, f.node, blocks)
 }
 
-func TestListsOmitLegacySharesAndPrivateGarbage(t *testing.T) {
+func TestListsOmitPrivateGarbage(t *testing.T) {
 	f := newFixture(t)
-	must.Get(f.node.Add(t.Context(), strings.NewReader(noise(5, 2<<20)), node.AddOptions{Share: &node.ShareOptions{Legacy: true}}))
 	must.Get(f.node.Attach(t.Context(), strings.NewReader(secret), "in no document"))
 	unfinished := f.node.NewAdd(node.AddOptions{Share: &node.ShareOptions{}})
 	must.Get(unfinished.File(t.Context(), "", strings.NewReader(noise(6, 9<<20)), 0, time.Time{}))

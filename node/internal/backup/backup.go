@@ -21,8 +21,8 @@
 //	blocks/VERSION
 //	version              last, so it marks a complete tar
 //
-// Releases up to 0.3.0 send and expect a state in badger, no denylists, and no loose file but config.toml. Those up to
-// 9a42f33 also know no origin, mark or report. A Folder drops the report, and adds:
+// A stored tar from before format 3 has a state in badger, no denylists, and no loose file but config.toml. The oldest
+// also lack the origin, the mark and the report. A Folder drops the report, and adds:
 //
 //	backup.checks        see checks
 //	backup.mixed         empty; see HideStrays

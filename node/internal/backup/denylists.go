@@ -32,9 +32,6 @@ func isDenylist(name string) bool {
 // writeDenylists adds the node's denylists to the backup's tar. A list from outside the repo's denylists folder gets a
 // numbered name in repodir.ConfiguredDenylists.
 func (r *run) writeDenylists() error {
-	if r.Format < repodir.Format {
-		return nil
-	}
 	paths := make(map[string]string) // by the name in the tar; a configured list replaces its copy from an earlier move
 	configured := 0
 	for _, list := range r.Denylists {
@@ -64,8 +61,8 @@ func denylistsOf(dir string) (names []string, err error) {
 	return names, err
 }
 
-// pruneDenylists removes the lists that the repo no longer has. An earlier release sends none, so its backups keep the
-// lists that an operator has copied there.
+// pruneDenylists removes the lists that the repo no longer has. A tar from before format 3 has none, so it leaves
+// the folder's lists alone.
 func (u *update) pruneDenylists() error {
 	if format, err := repodir.ReadVersion(u.dir); err != nil || format < repodir.Format {
 		return err

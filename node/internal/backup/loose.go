@@ -32,9 +32,6 @@ func looseFiles(dir string) (names []string, err error) {
 }
 
 func (r *run) writeLooseFiles() error {
-	if r.Format < repodir.Format {
-		return nil
-	}
 	names, err := looseFiles(r.Dir)
 	if err != nil {
 		return err

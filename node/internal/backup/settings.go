@@ -198,7 +198,7 @@ func (r *run) outsidePSK() []byte {
 
 func (r *run) writePSK() error {
 	key := r.outsidePSK()
-	if key == nil || r.Format < repodir.Format {
+	if key == nil {
 		return nil
 	}
 	return r.writeBytes(repodir.PSKCopyName, pskfile.Encode(key))

@@ -36,9 +36,6 @@ type Source struct {
 	Denylists []string
 	// PSK is the key of the node's private network, if it was opened with one.
 	PSK []byte
-	// Format is the latest repo format that the tar's reader knows. Below 3, the state is in badger, and the tar has
-	// only the files that such a reader expects.
-	Format int
 }
 
 // Write writes the repo to w as a tar, without the segments in have, which it only hashes. Nothing is compacted
@@ -97,7 +94,7 @@ func (r *run) copyState(ctx context.Context) (err error) {
 		// A full disk must not prevent a backup. Only a rollback to before this run goes unnoticed then.
 		_ = extendHistory(ctx, r.State, newRunID())
 	}
-	if err := r.State.CopyTo(ctx, r.state, r.Format); err != nil {
+	if err := r.State.CopyTo(ctx, r.state); err != nil {
 		return err
 	}
 
@@ -201,24 +198,14 @@ func (r *run) write(ctx context.Context, have []Segment) error {
 	if err := r.writePSK(); err != nil {
 		return err
 	}
-	// The receiver takes the file "version" for the end of the stream.
-	if err := r.writeVersions(); err != nil {
+	if err := r.writeFiles(r.Dir, "blocks/VERSION"); err != nil {
+		return err
+	}
+	// The receiver takes the file "version" for the end of the stream. The repo's own may be lower, on a full disk.
+	if err := r.writeBytes("version", fmt.Appendln(nil, repodir.Format)); err != nil {
 		return err
 	}
 	return r.out.Close()
-}
-
-// writeVersions writes the two files that give the format of the tar, which need not be the repo's.
-func (r *run) writeVersions() error {
-	fence, err := repodir.ReadFence(r.Dir)
-	if err != nil {
-		return err
-	}
-	fence.Format3 = r.Format >= repodir.Format
-	if err := r.writeBytes("blocks/VERSION", fence.Encode()); err != nil {
-		return err
-	}
-	return r.writeBytes("version", fmt.Appendln(nil, fence.Format()))
 }
 
 func (r *run) writeSegment(ctx context.Context, name string, s disk.Segment) error {

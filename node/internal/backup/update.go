@@ -26,7 +26,7 @@ type update struct {
 	*Folder
 	list      []Segment
 	origin    origin
-	report    *report           // nil from an older release
+	report    *report           // nil for the oldest tars
 	files     map[string][]byte // small ones, which wait for the end
 	arrived   map[string]check  // segments
 	denylists []string          // the names of those that have arrived

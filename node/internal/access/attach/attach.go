@@ -96,7 +96,7 @@ func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	if s.policy, err = openPolicy(ctx, s); err != nil {
 		return nil, err
 	}
-	o.Collector.AddOptional(s)
+	o.Collector.Add(s)
 	return s, ctx.Err()
 }
 

@@ -31,7 +31,7 @@ func (s *Set) Confirm(ctx context.Context, d *replica.Doc) error {
 			for _, root := range roots {
 				answer, err := s.requests.Ask(ctx, s.host, p, copyProtocolID, root.Bytes())
 				if err != nil {
-					return nil // it is away, or of an earlier release
+					return nil // it is away
 				}
 				if _, err := s.update(ctx, root, func(r *record) { r.Copied = r.Copied || answer[0] == 1 }); err != nil {
 					return err

@@ -68,9 +68,6 @@ func (s *Set) update(ctx context.Context, root cid.Cid, change func(*record)) (c
 	case next.State == "":
 		return true, s.ledger.Remove(ctx, root)
 	}
-	if err := s.o.Collector.Record(ctx, s); err != nil {
-		return false, err
-	}
 	next.Cid = root
 	return true, s.ledger.Update(ctx, root, func(record) record { return next })
 }
@@ -189,7 +186,7 @@ func (s *Set) Saved(ctx context.Context, state ds.Batching) (saved []retain.Save
 
 func (s *Set) adopt(ctx context.Context, saved record) (changed bool, _ error) {
 	if saved.State == "" {
-		return false, s.o.Collector.Record(ctx, s)
+		return false, nil
 	}
 	return s.update(ctx, saved.Cid, func(r *record) {
 		savedIsBetter := r.State != complete && saved.State == complete

@@ -56,7 +56,6 @@ func (s *Set) NewSession(ctx context.Context, root cid.Cid) *Session {
 	g.network.SearchBy(cid.NewCidV1(searchCodec+root.Type(), root.Hash()))
 	g.start = sync.OnceFunc(func() {
 		g.used.Store(true)
-		_ = s.o.Collector.Record(ctx, s) // a full disk must not stop a read
 		release := s.o.Blocks.Use(g.scope.Label())
 		s.spawn(context.Background(), func(life context.Context) {
 			defer release()

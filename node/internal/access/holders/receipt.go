@@ -21,7 +21,7 @@ import (
 )
 
 // receiptProtocolID tells the issuer of a ticket that a receiver has written its content. A follower names the version
-// by its sequence number, and a single download sends 0 (receipt_download.go). Release 0.3 lacks the protocol.
+// by its sequence number, and a single download sends 0 (receipt_download.go).
 //
 //	request: scope (16), sequence number (8), root CID padded with zeros (72)
 //	answer:  0 (1)

@@ -16,8 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/access"
 )
 
-// vouchProtocolID asks a peer which of some blocks it would serve to a stranger. Release 0.3 lacks it, and releases
-// 0.4 and 0.5 answer with zeros unless the asker has proven a ticket.
+// vouchProtocolID asks a peer which of some blocks it would serve to a stranger.
 //
 //	request: 32 CIDs, each padded with zeros (72)
 //	answer:  for each CID, 1 if the block is stored and public, else 0 (1)
@@ -116,7 +115,7 @@ func (h *Holders) sentInPublic(ctx context.Context, sender peer.ID, c cid.Cid) b
 		return slices.Contains(public, c)
 	}
 
-	// The peer is another program, or an earlier release that has no proof of this node.
+	// The peer is another program, or has refused the request because it has no proof of this node.
 	lacksProtocol := errors.Is(err, multistream.ErrNotSupported[protocol.ID]{})
 	return unproven && (err == nil || lacksProtocol)
 }

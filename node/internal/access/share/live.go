@@ -189,8 +189,7 @@ func (s *Set) liveShares() (list []Share) {
 	return list
 }
 
-// Previous is the root set of the previous versions of live shares. A repo that names it also stops the collection
-// of earlier builds, which cannot find the content of a live share.
+// Previous is the root set of the previous versions of live shares.
 type Previous struct{ Shares *Set }
 
 // Kind implements retain.RootSet.

@@ -45,15 +45,11 @@ type Options struct {
 	State    ds.Batching
 	Indexes  *derived.DB
 	ReadOnly bool
-	// Upgrade, if not nil, is called before a record is written that builds of repo format 1 cannot read.
-	Upgrade func() error
 	// Protect makes the stored blocks below a root private, before it gets a ticket that needs proof.
 	Protect func(ctx context.Context, root cid.Cid) error
 	// AcceptVersion checks that a new version is stored, and protects a private one, at the cost of its changes. It
 	// returns their size in bytes.
 	AcceptVersion func(ctx context.Context, old, next cid.Cid, private bool) (added uint64, _ error)
-	// RecordLive names the kind of Previous in the repo, before a live share is written.
-	RecordLive func(context.Context) error
 	// Changed gets a share whenever its tickets or its head change. An ended share has none. It must not block.
 	Changed func(Share)
 	// Ended gets the root of a share after some of its tickets were withdrawn or have expired. It must not block.
@@ -208,7 +204,7 @@ func (s *Set) Issue(ctx context.Context, x Share, t Ticket) (Share, error) {
 		return Share{}, fmt.Errorf("name of %d bytes exceeds the limit of %d", len(t.Name), ticket.NameSizeMax)
 	}
 	rand.Read(t.Secret[:]) // it never fails
-	t.Created, t.Expires, t.Legacy = time.Now().UTC(), t.Expires.UTC().Truncate(time.Second), t.Legacy && !t.Public
+	t.Created, t.Expires = time.Now().UTC(), t.Expires.UTC().Truncate(time.Second)
 	x.Created, x.Tickets = t.Created, []Ticket{t}
 	_, err := s.merge(ctx, x)
 	return x, err
@@ -270,7 +266,7 @@ func (s *Set) write(ctx context.Context, old, x Share) (err error) {
 	if len(x.Tickets) == 0 {
 		err = s.ledger.Remove(ctx, x.Cid)
 	} else {
-		err = s.put(ctx, recordOf(x))
+		err = s.ledger.Update(ctx, x.Cid, func(record) record { return record{Share: x} })
 	}
 	if err != nil {
 		s.index.Drop() // the record may have been written
@@ -279,20 +275,6 @@ func (s *Set) write(ctx context.Context, old, x Share) (err error) {
 	s.reindex(old, x)
 	s.o.Changed(x)
 	return nil
-}
-
-func (s *Set) put(ctx context.Context, r record) error {
-	if r.Tickets != nil && s.o.Upgrade != nil {
-		if err := s.o.Upgrade(); err != nil {
-			return err
-		}
-	}
-	if r.IsLive() {
-		if err := s.o.RecordLive(ctx); err != nil {
-			return err
-		}
-	}
-	return s.ledger.Update(ctx, r.Cid, func(record) record { return r })
 }
 
 // Kind implements retain.RootSet.

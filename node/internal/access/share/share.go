@@ -32,7 +32,7 @@ type Ticket struct {
 	Created time.Time     `json:"created"`
 	Expires time.Time     `json:"expires,omitzero"`
 	Public  bool          `json:"public,omitempty"` // the root is advertised, and served to everyone
-	Legacy  bool          `json:"legacy,omitempty"` // the root is not advertised, but served to everyone
+	Legacy  bool          `json:"legacy,omitempty"` // no longer issued; the root is not advertised, but served to everyone
 
 	Internet bool `json:"internet,omitempty"` // its holders meet through the public IPFS network
 	Paused   bool `json:"paused,omitempty"`   // it lets nobody read: see pause.go
@@ -126,22 +126,14 @@ func (s Share) without(drop func(Ticket) bool) Share {
 	return s
 }
 
-// record is a Share in the ledger. In repo format 1 it has no list, but the fields of its only ticket.
+// record is a Share in the ledger. Releases up to 0.6.0 have written some with the fields of their only ticket in place of
+// the list.
 type record struct {
 	Share
 	Secret  ticket.Secret `json:"secret,omitzero"`
 	Name    string        `json:"name,omitempty"`
 	Until   time.Time     `json:"expires,omitzero"`
 	Provide bool          `json:"public,omitempty"`
-}
-
-// recordOf writes a share with one ticket that needs no proof as repo format 1 does.
-func recordOf(s Share) record {
-	if t := s.Newest(); len(s.Tickets) == 1 && !t.keepsPrivate() && !t.Internet && !s.IsLive() {
-		s.Tickets = nil
-		return record{Share: s, Secret: t.Secret, Name: t.Name, Until: t.Expires, Provide: t.Public}
-	}
-	return record{Share: s}
 }
 
 // RootCid implements retain.Record.

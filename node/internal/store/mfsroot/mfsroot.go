@@ -65,7 +65,7 @@ func Open(ctx context.Context, collector *retain.Collector, state ds.Batching, r
 		return nil, err
 	}
 	s := &Set{collector: collector, ledger: l}
-	collector.AddOptional(s)
+	collector.Add(s)
 	return s, nil
 }
 
@@ -84,9 +84,6 @@ func (s *Set) Swap(ctx context.Context, old, next Record) error {
 		return ErrChanged
 	case now.equal(next):
 		return nil
-	}
-	if err := s.collector.Record(ctx, s); err != nil {
-		return err
 	}
 	return s.ledger.Update(ctx, slot(), func(Record) Record { return next })
 }

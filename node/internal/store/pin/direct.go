@@ -15,14 +15,12 @@ import (
 // DirectKind is the kind of the roots of a DirectSet.
 const DirectKind = "direct pin"
 
-// DirectSet is the pins that keep one block and none of its links. They have a ledger and a kind of their own, since
-// an earlier build would take one in the ledger of pins for a damaged DAG.
+// DirectSet is the pins that keep one block and none of its links. They have a ledger and a kind of their own.
 //
 // The root of such a pin is the block under the raw codec. That name has the same multihash and no links, so
 // collection, verification, backup and access control need not know about direct pins.
 type DirectSet struct {
 	*retain.Ledger[Pin]
-	collector *retain.Collector
 }
 
 func asRaw(c cid.Cid) cid.Cid { return cid.NewCidV1(cid.Raw, c.Hash()) }
@@ -33,14 +31,14 @@ func OpenDirect(ctx context.Context, collector *retain.Collector, state ds.Batch
 	if err != nil {
 		return nil, err
 	}
-	s := &DirectSet{l, collector}
-	collector.AddOptional(s)
+	s := &DirectSet{l}
+	collector.Add(s)
 	return s, nil
 }
 
 // Put pins a stored block. If name is empty, an existing pin keeps its name.
 func (s *DirectSet) Put(ctx context.Context, c cid.Cid, name string) error {
-	return s.write(ctx, c, func(old Pin) Pin {
+	return s.Update(ctx, c, func(old Pin) Pin {
 		return Pin{Cid: c, Name: cmp.Or(name, old.Name), Created: time.Now().UTC(), Direct: true}
 	})
 }
@@ -85,16 +83,8 @@ func (s *DirectSet) Saved(ctx context.Context, state ds.Batching) (saved []retai
 			if here, err := s.Get(ctx, p.Cid); err == nil && here.Name != "" {
 				return false, nil
 			}
-			return true, s.write(ctx, p.Cid, func(Pin) Pin { return p })
+			return true, s.Update(ctx, p.Cid, func(Pin) Pin { return p })
 		}})
 	}
 	return saved, err
-}
-
-// write names the kind in the repo before its first record, so that earlier builds collect nothing from then on.
-func (s *DirectSet) write(ctx context.Context, c cid.Cid, next func(old Pin) Pin) error {
-	if err := s.collector.Record(ctx, s); err != nil {
-		return err
-	}
-	return s.Update(ctx, c, next)
 }

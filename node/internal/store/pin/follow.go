@@ -38,7 +38,6 @@ func (f Following) root() retain.Root {
 // version with it.
 type FollowingSet struct {
 	*retain.Ledger[Following]
-	collector *retain.Collector
 }
 
 // OpenFollowing reads the following pins' summary from the state, and adds the set to collector.
@@ -47,16 +46,13 @@ func OpenFollowing(ctx context.Context, collector *retain.Collector, state ds.Ba
 	if err != nil {
 		return nil, err
 	}
-	s := &FollowingSet{l, collector}
-	collector.AddOptional(s)
+	s := &FollowingSet{l}
+	collector.Add(s)
 	return s, nil
 }
 
 // Put writes a record, unless the present one has a later version.
 func (s *FollowingSet) Put(ctx context.Context, f Following) error {
-	if err := s.collector.Record(ctx, s); err != nil {
-		return err
-	}
 	return s.Update(ctx, f.Key, func(old Following) Following {
 		if old.Sequence > f.Sequence {
 			return old

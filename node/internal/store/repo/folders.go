@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -12,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/dirlock"
-	"github.com/p2pnode/p2pnode/internal/fsio/mount"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 )
@@ -21,8 +19,6 @@ import (
 // containers can mount one volume, so the repo's lock does not cover it.
 type folder struct {
 	name string // relative to the repo, with slashes
-	// growing is the extension of the files that a running node appends to.
-	growing string
 	// rebuilt folders check their own content, so repos may take turns in one.
 	rebuilt bool
 }
@@ -31,9 +27,9 @@ const indexFolder = "blocks/index"
 
 func folders() []folder {
 	return []folder{
-		{name: "state", growing: ".log"},
+		{name: "state"},
 		{name: "blocks"},
-		{name: SegmentsFolder, growing: ".car"},
+		{name: SegmentsFolder},
 		{name: indexFolder},
 		{name: "blocks/quarantine", rebuilt: true},
 		{name: "derived", rebuilt: true},
@@ -67,22 +63,8 @@ func (r *Repo) lockFolders(mode dirlock.Mode) error {
 			r.folderLocks = make(map[string]io.Closer)
 		}
 		r.folderLocks[f.name] = lock
-
-		if f.hasUnlockedWriter(path) {
-			return &LockedError{Repo: r.dir, Folder: resolve(path)}
-		}
 	}
 	return nil
-}
-
-// hasUnlockedWriter looks for a node of an earlier release in a linked or mounted folder. None of them locks the segments,
-// and 0.4.0 does not lock its state.
-func (f folder) hasUnlockedWriter(path string) bool {
-	if f.growing == "" || !(isLink(path) || mount.IsPoint(path)) {
-		return false
-	}
-	names, _ := fs.Glob(os.DirFS(path), "[0-9]*"+f.growing) // the database reports an unreadable folder
-	return len(names) > 0 && dirlock.HasWriter(filepath.Join(path, slices.Max(names)))
 }
 
 // ReleaseIndex unlocks the block index, just before the block store opens it and takes the same lock.

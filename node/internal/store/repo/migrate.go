@@ -19,8 +19,8 @@ import (
 // The migration to format 3 works inside the state's folder, which may be a mount point:
 //
 //  1. The old database is read into a new one below scratchFolder, and the two are compared. Until here the repo is
-//     unchanged, and earlier releases open it.
-//  2. Files of an abandoned earlier migration are removed. The repo is fenced, and the new database is renamed to
+//     unchanged.
+//  2. Files of an abandoned earlier migration are removed. The version file is raised, and the new database is renamed to
 //     MigratedFolder. From here on it is the state.
 //  3. The old files are removed, the new ones are linked into their place, and are compared there.
 //  4. MigratedFolder is renamed to scratchFolder, which is removed.
@@ -32,7 +32,7 @@ const (
 	MigratedFolder = "migrated"
 )
 
-// Migrate brings the repo to format 3, which earlier releases refuse. After an error, ReadState still reads the state.
+// Migrate brings the repo to format 3. After an error, ReadState still reads the state.
 func (r *Repo) Migrate(ctx context.Context) error {
 	if err := r.migrate(ctx, StateDir(r.dir)); err != nil {
 		return fmt.Errorf("migrate %s to repo format %d: %w", r.dir, repodir.Format, err)
@@ -63,7 +63,7 @@ func (r *Repo) migrate(ctx context.Context, dir string) error {
 	case l == layoutEmpty && mark.Number > 0:
 		return nil // its disk is missing, so its format is unknown; OpenState says so
 	default:
-		return repodir.RequireFormat3(r.dir)
+		return repodir.RaiseFormat(r.dir)
 	}
 
 	if err := install(dir); err != nil {
@@ -97,14 +97,14 @@ func (r *Repo) convert(ctx context.Context, dir string, mark markfile.Mark) erro
 		return err
 	}
 	converted := filepath.Join(scratch, "state")
-	if err := old.copyTo(ctx, converted, repodir.Format, firstCommitAfter(mark)); err != nil {
+	if err := old.copyTo(ctx, converted, firstCommitAfter(mark)); err != nil {
 		return err
 	}
 
 	if err := r.removeAbandonedMigration(dir); err != nil {
 		return err
 	}
-	if err := repodir.RequireFormat3(r.dir); err != nil {
+	if err := repodir.RaiseFormat(r.dir); err != nil {
 		return err
 	}
 	if err := rename(converted, filepath.Join(dir, MigratedFolder)); err != nil {
@@ -128,7 +128,7 @@ func checkRoomForCopy(s *State, dir string) error {
 	return volume.CheckSpace(dir, size+statedb.SpaceReserve)
 }
 
-// removeAbandonedMigration removes the format 3 state over which an older repo was copied. Behind the fence it would
+// removeAbandonedMigration removes the format 3 state over which an older repo was copied. Once the version is raised it would
 // pass for the current one. Its tables cannot be told from badger's, and go with those.
 func (r *Repo) removeAbandonedMigration(dir string) error {
 	found, err := listContents(dir)

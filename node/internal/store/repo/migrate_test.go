@@ -15,6 +15,7 @@ import (
 	"github.com/ipfs/go-datastore/query"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
+	"github.com/p2pnode/p2pnode/internal/testbed/badgerstate"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
@@ -28,7 +29,8 @@ func oldRepo(t *testing.T, from *repo.State) (r *repo.Repo, state string) {
 	must.Succeed(t, err)
 	t.Cleanup(func() { r.Close() })
 	state = filepath.Join(dir, "state")
-	must.Succeed(t, from.CopyTo(t.Context(), state, 2))
+	must.Succeed(t, os.WriteFile(filepath.Join(dir, "version"), []byte("1\n"), 0o600))
+	badgerstate.Write(t, state, from)
 	old := open(t, state)
 	must.Succeed(t, old.Put(t.Context(), key(0), value(0))) // which raises the mark
 	must.Succeed(t, old.Close())
@@ -58,11 +60,11 @@ func TestMigrationContinuesAfterEachStep(t *testing.T) {
 	from := open(t, filled(t))
 	converted := func(t *testing.T, state, below string) {
 		to := filepath.Join(state, below)
-		must.Succeed(t, from.CopyTo(t.Context(), to, repodir.Format))
+		must.Succeed(t, from.CopyTo(t.Context(), to))
 		must.Succeed(t, os.Remove(to+repo.MarkSuffix))
 	}
 	renamed := func(t *testing.T, state string) {
-		must.Succeed(t, repodir.RequireFormat3(filepath.Dir(state)))
+		must.Succeed(t, repodir.RaiseFormat(filepath.Dir(state)))
 		converted(t, state, repo.MigratedFolder)
 	}
 	for name, interrupt := range map[string]func(t *testing.T, state string){

@@ -15,7 +15,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync"
 
 	"github.com/gofrs/flock"
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -49,9 +48,6 @@ type Repo struct {
 	folderLocks map[string]io.Closer // by the folder's name
 	mixed       bool                 // see Mixed
 	leftovers   bool                 // an earlier release may have left copies of the state
-
-	upgrading sync.Mutex // held across Upgrade; guards upgraded
-	upgraded  bool
 }
 
 // Init makes a repo in dir if there is none, and reports whether it did.
@@ -78,8 +74,8 @@ func Check(dir string) error {
 	if err != nil {
 		return err
 	}
-	fence, _ := repodir.ReadFence(dir) // the store reports a file that cannot be read
-	v = max(v, fence.Format())
+	format, _ := repodir.ReadFormat(dir) // the block store reports its file if that cannot be read
+	v = max(v, format)
 	if v > repodir.Format {
 		return fmt.Errorf("open %s: version %d, this build supports up to %d: %w", dir, v, repodir.Format, ErrVersion)
 	}
@@ -149,7 +145,7 @@ func Open(dir string) (_ *Repo, err error) {
 	// The version is written last: a folder that has it has everything.
 	switch err := Check(dir); {
 	case errors.Is(err, ErrNoRepo):
-		if err := repodir.WriteVersion(dir, 1); err != nil {
+		if err := repodir.WriteFormat(dir); err != nil {
 			return nil, fmt.Errorf("make repo: %w", err)
 		}
 	case err != nil:
@@ -176,26 +172,9 @@ func (r *Repo) takeOver() error {
 // of one name.
 func (r *Repo) Close() error {
 	if !r.ReadOnly && r.lock.Locked() {
-		repodir.DismissOldCommands(r.dir)
 		_ = os.Truncate(r.lock.Path(), 0)
 		chownToOwner(r.dir)
 	}
 	r.unlockFolders()
 	return r.lock.Unlock()
-}
-
-// Upgrade records for good that the repo holds data that builds of format 1 would mishandle, so that they refuse it and
-// its backups. Call it with the block store open, before writing such data. It replaces one file atomically. Further
-// calls cost nothing.
-func (r *Repo) Upgrade() error {
-	r.upgrading.Lock()
-	defer r.upgrading.Unlock()
-	if r.upgraded {
-		return nil
-	}
-	if err := repodir.RequireFormat2(r.dir); err != nil {
-		return fmt.Errorf("upgrade %s: %w", r.dir, err)
-	}
-	r.upgraded = true
-	return nil
 }

@@ -23,7 +23,7 @@ const badgerTableSize = 8 << 20
 var errNoRoom = errors.New("nothing was written")
 
 // badgerState is the state of a repo before format 3, open for writing. A node writes to one only while its disk is too
-// full for the migration. Backups that an earlier release sends or asks for have one too.
+// full for the migration. An old backup may have one too.
 type badgerState struct {
 	room func(need int64) error // nil: the disk's free space decides
 
@@ -56,22 +56,6 @@ func openBadger(dir, mark string, room func(need int64) error) (*badgerState, er
 		return nil, err
 	}
 	return &badgerState{db: db, room: room}, nil
-}
-
-// createBadger makes a database of the entries that scan visits.
-func createBadger(dir string, scan func(statedb.Visitor) error) error {
-	db, err := badgerdb.Open(badgerOptions(dir))
-	if err != nil {
-		return err
-	}
-	all := db.NewWriteBatch()
-	defer all.Cancel()
-	var writeErr error
-	err = scan(func(key, value []byte) bool {
-		writeErr = all.Set(slices.Clone(key), slices.Clone(value))
-		return writeErr == nil
-	})
-	return errors.Join(err, writeErr, all.Flush(), badgerdb.Close(db))
 }
 
 func (s *badgerState) view(f func(*badger.Txn) error) error {

@@ -12,21 +12,20 @@ import (
 	dssync "github.com/ipfs/go-datastore/sync"
 
 	"github.com/p2pnode/p2pnode/internal/blockstore/badgerdb"
-	"github.com/p2pnode/p2pnode/internal/fsio/repodir"
 	"github.com/p2pnode/p2pnode/node/internal/store/statedb"
 )
 
-// CopyTo copies the state as it is at one moment to the folder dir, in the engine of a repo format, and gives the copy a
-// mark. The error is statedb.ErrDamaged if a table has decayed since Open.
-func (s *State) CopyTo(ctx context.Context, dir string, format int) error {
-	if err := s.copyTo(ctx, dir, format, 1); err != nil {
+// CopyTo copies the state as it is at one moment to the folder dir, and gives the copy a mark.
+// The error is statedb.ErrDamaged if a table has decayed since Open.
+func (s *State) CopyTo(ctx context.Context, dir string) error {
+	if err := s.copyTo(ctx, dir, 1); err != nil {
 		return fmt.Errorf("copy state: %w", err)
 	}
 	return nil
 }
 
 // copyTo is CopyTo for a copy whose history starts at a given commit. It reads the copy back and compares it.
-func (s *State) copyTo(ctx context.Context, dir string, format int, number uint64) error {
+func (s *State) copyTo(ctx context.Context, dir string, number uint64) error {
 	if err := s.Verify(); err != nil {
 		return err
 	}
@@ -39,13 +38,14 @@ func (s *State) copyTo(ctx context.Context, dir string, format int, number uint6
 		})
 		return errors.Join(err, ctx.Err())
 	}
-	var copied database
-	var err error
-	if format < repodir.Format {
-		copied, err = copyToBadger(dir, scan)
-	} else {
-		copied, err = copyToStateDB(dir, number, scan)
+	if err := statedb.Create(dir, number, scan); err != nil {
+		return err
 	}
+	if err := statedb.WriteMark(dir+MarkSuffix, dir, number); err != nil {
+		return err
+	}
+
+	copied, err := statedb.Open(statedb.Options{Dir: dir, Mark: dir + MarkSuffix, ReadOnly: true})
 	if err != nil {
 		return err
 	}
@@ -66,23 +66,6 @@ func digestOf(db database) ([]byte, error) {
 	digest := statedb.NewDigest()
 	err := errors.Join(db.Scan(nil, nil, digest.Add), db.Close())
 	return digest.Sum(), err
-}
-
-func copyToBadger(dir string, scan func(statedb.Visitor) error) (database, error) {
-	if err := createBadger(dir, scan); err != nil {
-		return nil, err
-	}
-	return openBadger(dir, dir+MarkSuffix, nil)
-}
-
-func copyToStateDB(dir string, number uint64, scan func(statedb.Visitor) error) (database, error) {
-	if err := statedb.Create(dir, number, scan); err != nil {
-		return nil, err
-	}
-	if err := statedb.WriteMark(dir+MarkSuffix, dir, number); err != nil {
-		return nil, err
-	}
-	return statedb.Open(statedb.Options{Dir: dir, Mark: dir + MarkSuffix, ReadOnly: true})
 }
 
 // SalvageState reads the readable part of a state that does not open, into memory. whole means that nothing is missing.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/ipfs/go-cid"
-	ds "github.com/ipfs/go-datastore"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
@@ -15,18 +14,6 @@ import (
 
 // copySizeMax is how many bytes CopyIn collects for one write, which the store syncs.
 const copySizeMax = 8 << 20
-
-// inPlaceKind is a root set without roots. A repo that names it stops the collection of earlier builds, which would
-// take an in-place block for deleted, and drop its label as private.
-type inPlaceKind struct{}
-
-func (inPlaceKind) Kind() string                                        { return "in-place file" }
-func (inPlaceKind) Roots(context.Context) ([]Root, error)               { return nil, nil }
-func (inPlaceKind) Has(context.Context, cid.Cid) bool                   { return false }
-func (inPlaceKind) Saved(context.Context, ds.Batching) ([]Saved, error) { return nil, nil }
-
-// RecordInPlace names in-place files in the state. Call it before a reference is saved.
-func (k *Collector) RecordInPlace(ctx context.Context) error { return k.Record(ctx, inPlaceKind{}) }
 
 // Files returns the store of in-place blocks, or nil.
 func (k *Collector) Files() *inplace.Store { return k.files }

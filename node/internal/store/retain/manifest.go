@@ -16,6 +16,9 @@ var ErrUnknownKind = errors.New("the repo may hold roots of a kind that this ver
 
 const manifestKey = "/retention"
 
+// inPlaceKind has no roots, but releases up to 0.6.0 have recorded it.
+const inPlaceKind = "in-place file"
+
 // manifest is the record of the kinds of root that a repo may hold. A repo of format 1 has none.
 type manifest struct {
 	Kinds []string `json:"kinds"`
@@ -44,7 +47,7 @@ func (k *Collector) checkKinds(ctx context.Context, state ds.Read) error {
 		return err
 	}
 	unknown := slices.DeleteFunc(m.Kinds, func(kind string) bool {
-		return slices.ContainsFunc(k.sets, func(set RootSet) bool { return set.Kind() == kind })
+		return kind == inPlaceKind || slices.ContainsFunc(k.sets, func(set RootSet) bool { return set.Kind() == kind })
 	})
 	if len(unknown) > 0 {
 		return fmt.Errorf("%w: %s", ErrUnknownKind, strings.Join(unknown, ", "))
@@ -52,35 +55,12 @@ func (k *Collector) checkKinds(ctx context.Context, state ds.Read) error {
 	return nil
 }
 
-// Register records the kinds of all root sets in the state. A state without that record is of format 1, and
-// its unreferenced blocks become inherited first. The record is written last, so an interrupted call is
-// completed by the next. Call it after the last Add, and before the store is used.
+// Register records the kinds of all root sets in the state, so that a build which lacks one removes no blocks. A state
+// without that record is of format 1, and its unreferenced blocks become inherited first. The record is written last, so
+// an interrupted call is completed by the next. Call it after the last Add, and before the store is used.
 //
 // The Collector is safe to use after an error: it evicts nothing that might be inherited.
 func (k *Collector) Register(ctx context.Context) error {
-	k.recording.Lock()
-	defer k.recording.Unlock()
-	return k.register(ctx)
-}
-
-// Record names the kind of an optional set in the state. Call it before the set keeps a block.
-func (k *Collector) Record(ctx context.Context, set RootSet) error {
-	k.recording.Lock()
-	defer k.recording.Unlock()
-	if !k.unrecorded[set.Kind()] {
-		return nil
-	}
-	delete(k.unrecorded, set.Kind())
-	err := k.register(ctx)
-	if err != nil {
-		k.unrecorded[set.Kind()] = true
-	}
-	return err
-}
-
-// register adds the kinds of the root sets to the manifest in the state, except optional sets that are still unused. A
-// build that does not know one of the listed kinds then removes no blocks.
-func (k *Collector) register(ctx context.Context) error {
 	m, err := readManifest(ctx, k.state)
 	if err != nil {
 		return err
@@ -93,7 +73,7 @@ func (k *Collector) register(ctx context.Context) error {
 		m = new(manifest)
 	}
 	for _, set := range k.sets {
-		if !slices.Contains(m.Kinds, set.Kind()) && !k.unrecorded[set.Kind()] {
+		if !slices.Contains(m.Kinds, set.Kind()) {
 			m.Kinds, changed = append(m.Kinds, set.Kind()), true
 		}
 	}

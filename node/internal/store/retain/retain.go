@@ -21,9 +21,7 @@
 //  1. Write a package that implements [RootSet]; node/internal/store/pin is the model. A set whose roots have an
 //     audience other than [AsCached] must be a [WatchedSet]. Label private content with labels.Labels.Hide before it
 //     is stored.
-//  2. In Open (node/node.go), open the set on n.format2State(), so that builds of format 1 refuse the repo, and pass
-//     it to n.collector.Add before startCollector. [Collector.AddOptional] names the kind in the repo only when the
-//     set calls [Collector.Record], so earlier builds can collect until then.
+//  2. In Open (node/node.go), open the set on n.state, and pass it to n.collector.Add before startCollector.
 //  3. Write a root's blocks under a [Lease], or hold the root, until its record is stored.
 //  4. Give it a row in node/rootsets_test.go, which fails until then, and add its operations to
 //     testground/internal/campaign/model.
@@ -34,7 +32,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 
 	"github.com/ipfs/go-cid"
@@ -88,9 +85,6 @@ type Collector struct {
 	watch     func(ctx context.Context, root cid.Cid, was refcount.Class)
 	freed     atomic.Int64 // bytes
 
-	recording  sync.Mutex      // held while the manifest is written; guards the following field
-	unrecorded map[string]bool // kinds of optional sets, until Record
-
 	roomRequests chan roomRequest // for room
 	ended        chan struct{}    // closed when requests get no more answers
 }
@@ -111,12 +105,9 @@ func New(o Options) *Collector {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	k := &Collector{store: newStore(o.Store, o.Settled), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
-		unrecorded: make(map[string]bool), roomRequests: make(chan roomRequest), ended: make(chan struct{})}
+		roomRequests: make(chan roomRequest), ended: make(chan struct{})}
 	k.counts = refcount.New(refcount.Options{DB: cmp.Or(o.Indexes, new(derived.DB)), Roots: countedRoots{k}, Blocks: withUnsaved{k},
 		IsLeaf: func(c cid.Cid) bool { return k.files != nil && k.files.IsLeaf(c) }, Life: cmp.Or(o.Life, new(lifetime.Lifetime))})
-	if k.files != nil {
-		k.AddOptional(inPlaceKind{})
-	}
 	return k
 }
 

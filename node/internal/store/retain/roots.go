@@ -88,13 +88,6 @@ func (k *Collector) Add(set RootSet) {
 	}
 }
 
-// AddOptional registers a root set that the repo names only after Record. Until then, builds that lack its kind can
-// still collect garbage. They would ignore the audience TicketHolders, so its roots must have another.
-func (k *Collector) AddOptional(set RootSet) {
-	k.Add(set)
-	k.unrecorded[set.Kind()] = true
-}
-
 // Watch has f called after a root of a WatchedSet was added, changed or removed, with the classes that
 // reached it before. It must be set before the Collector is used.
 func (k *Collector) Watch(f func(ctx context.Context, root cid.Cid, was refcount.Class)) { k.watch = f }

@@ -58,7 +58,7 @@ func TestKeyOpensOneShareWhileItsTicketLives(t *testing.T) {
 		brief, root := sender.link(server, other), must.Get(ticket.Parse(other)).Root.String()
 		server.expect("other", 200, brief+"f/b")
 		unknown := server.get(404, "/s/aaaaaaaaaaaaaaaaaaaaaaaaaa/").Body.String()
-		for _, o := range []node.ShareOptions{{}, {Legacy: true}, {Public: true}} {
+		for _, o := range []node.ShareOptions{{}, {Public: true}} {
 			data += "more"
 			text := sender.share(o, files{"a": data})
 			link := sender.link(server, text)

@@ -38,7 +38,7 @@ const leaseProtocol = "/p2pnode/web/1"
 
 type leaseRequest struct {
 	Tickets []string `json:"tickets"`
-	// Dates are those of the links in Unix seconds, by the ID of their tickets. Release 0.3.0 sends and reads none.
+	// Dates are those of the links in Unix seconds, by the ID of their tickets.
 	Dates map[string]int64 `json:"dates,omitempty"`
 }
 

@@ -41,7 +41,6 @@ func operations() []operation {
 
 		{"share", 6, issuer, anyFile, share(private, 0)},
 		{"share-briefly", 2, issuer, anyFile, share(private, briefLife)},
-		{"share-legacy", 1, issuer, anyFile, share(legacy, 0)},
 		{"share-public", 1, issuer, anyFile, share(public, briefLife)},
 		{"share-kill", 1, issuer, anyFile, killShare},
 		{"withdraw", 3, issuer, shared, withdraw},

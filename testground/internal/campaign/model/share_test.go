@@ -36,8 +36,7 @@ type kind int
 
 const (
 	private kind = iota // peers that prove the ticket
-	legacy              // anyone who knows the CID
-	public              // the same, and the CID is announced
+	public              // anyone; the CID is announced
 )
 
 // grant is what a repo knows of a ticket.
@@ -104,7 +103,7 @@ func share(k kind, life time.Duration) func(*member, *file) {
 		if life > 0 {
 			t.expires = time.Now().Add(life).Truncate(time.Second)
 		}
-		m.addFile(f, node.AddOptions{Share: &node.ShareOptions{Name: f.name(), Expires: t.expires, Legacy: k == legacy, Public: k == public}})
+		m.addFile(f, node.AddOptions{Share: &node.ShareOptions{Name: f.name(), Expires: t.expires, Public: k == public}})
 		m.noteIssued(t)
 	}
 }

@@ -14,9 +14,8 @@ func workspaceOwnNewCommand(a *app) *cobra.Command {
 			return a.ended(b.OwnNewInWorkspace(cmd.Context(), args[0]))
 		})
 	cmd.Long = "Make the workspace's owners own the documents that members create from now on, so that removing their\n" +
-		"creators needs no recovery key. Only an owner can do this, and it cannot be undone. Members and keepers\n" +
-		"of release 0.5.0 get no such document until they are upgraded. Only a workspace from release 0.6\n" +
-		"or earlier needs this command."
+		"creators needs no recovery key. Only an owner can do this, and it cannot be undone. Only a workspace\n" +
+		"from release 0.6 or earlier needs this command."
 	return cmd
 }
 

@@ -63,7 +63,6 @@ func shareCommand(a *app) *cobra.Command {
 	f.Var((*env.DurationFlag)(&o.Expires), "expires", "ticket lifetime, such as 12h, 7d or 2w (default: no expiry)")
 	f.BoolVar(&o.bundle, "bundle", false, "issue one ticket for a folder of all PATHs; --preserve-mode and --preserve-mtime then default to true")
 	f.BoolVar(&o.Public, "public", false, "advertise the CID and serve it to any peer, as add does")
-	f.BoolVar(&o.Legacy, "legacy-ticket", false, "issue a ticket for older p2pnode versions; any peer that learns the CID can then fetch it")
 	f.StringVar(&o.name, "name", "", "name shown to receivers (default: the last component of PATH)")
 	f.BoolVar(&o.live, "live", false, "publish each change of a folder under one ticket")
 	f.BoolVar(&o.once, "once", false, "with --live: publish one version, and do not watch the folder")
@@ -165,7 +164,7 @@ func (a *app) share(ctx context.Context, b *env.Backend, paths []string, o share
 		a.Note("shared in place: receivers cannot get a file that you change or move")
 	}
 	a.noteCopy(ctx, b, root, add.Name, add.AddOptions)
-	if !o.Public && !o.Legacy {
+	if !o.Public {
 		a.noteExposed(ctx, b, root.Cid)
 	}
 	return left, nil

@@ -129,8 +129,8 @@ func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptio
 	switch {
 	case !o.live:
 		return p, env.Usage("--once, --remember, --allow-deletes and --reset-excludes need --live")
-	case len(args) > 1 || args[0] == "-" || o.bundle || o.Legacy:
-		return p, env.Usage("--live takes one folder, and neither --bundle nor --legacy-ticket")
+	case len(args) > 1 || args[0] == "-" || o.bundle:
+		return p, env.Usage("--live takes one folder, and no --bundle")
 	}
 	if _, _, err := a.choose(args, o.ignore); err != nil {
 		return p, err
