@@ -45,7 +45,7 @@ func (m *member) resume() {
 
 	client := must.Get(control.Dial(m.t.Context(), m.node.Repo))
 	m.t.Cleanup(func() { client.Close() })
-	m.Client = client
+	m.Client = client.Lenient() // one member runs release 0.6.0
 }
 
 // run returns the output of a command, which works on the repo itself while the daemon is stopped.
