@@ -11,7 +11,6 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
-	"github.com/p2pnode/p2pnode/crdt/internal/rope"
 )
 
 // Each type, edited by two people who do not know of each other.
@@ -161,10 +160,10 @@ func TestUpdateFails(t *testing.T) {
 func TestPositionsInOtherUnits(t *testing.T) {
 	r := group(t, 1)[0]
 	r.edit(func(tx *crdt.Tx) { tx.Map("m").Text("t").Insert(0, "né🙂!") })
-	if got := r.Convert(3, rope.Runes, rope.UTF16, "m", "t"); got != 4 {
+	if got := r.Convert(3, crdt.Runes, crdt.UTF16, "m", "t"); got != 4 {
 		t.Errorf("got %d, want 4", got)
 	}
-	if got := r.Convert(3, rope.Runes, rope.UTF16, "nothing"); got != 0 {
+	if got := r.Convert(3, crdt.Runes, crdt.UTF16, "nothing"); got != 0 {
 		t.Errorf("where there is no text: got %d", got)
 	}
 }

@@ -15,9 +15,18 @@ func (d *Doc) View() map[string]any { return d.core.State.View() }
 // Get returns the part of View at path.
 func (d *Doc) Get(path ...string) (v any, ok bool) { return d.core.State.Get(path...) }
 
-// Convert converts a position in the text at path between code points, UTF-8 bytes and UTF-16
-// units (as in JavaScript). Without a text it returns 0.
-func (d *Doc) Convert(pos int, from, to rope.Unit, path ...string) int {
+// Unit is what a position in a text counts.
+type Unit = rope.Unit
+
+// The units.
+const (
+	Runes = rope.Runes // Unicode code points
+	Bytes = rope.Bytes // UTF-8 bytes
+	UTF16 = rope.UTF16 // UTF-16 code units, as in JavaScript
+)
+
+// Convert converts a position in the text at path from one unit to another. Without a text it returns 0.
+func (d *Doc) Convert(pos int, from, to Unit, path ...string) int {
 	o := d.core.State.Object(commit.Text, path)
 	if o == nil || o.Name.Kind != commit.Text {
 		return 0

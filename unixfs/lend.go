@@ -23,9 +23,15 @@ type FileOptions struct {
 	Lend Lender
 	// Borrow takes the getter's place for the raw leaves that Lend lacks. Default: the getter.
 	Borrow Borrower
-	// Decode may remember the nodes that it returns, since a File does not modify them. Default: codec.Decode.
-	Decode func(block.Block) (codec.Node, error)
+	// Decode may remember the nodes that it returns, since a File does not modify them. Default: [DecodeNode].
+	Decode func(block.Block) (Node, error)
 }
+
+// Node is a decoded block of a file or folder.
+type Node = codec.Node
+
+// DecodeNode decodes a dag-pb block.
+func DecodeNode(b block.Block) (Node, error) { return codec.Decode(b) }
 
 // borrow returns the leaf at p and the size of its block, if the lender has it and it matches its parent's description.
 // Any other block is left to the getter and to growUnixFS, which reports the error.
