@@ -135,13 +135,21 @@ func (c *correction) isTyped(s *stretch) bool {
 	return !c.own.has(s.Inserted) && (m == "" || (strings.HasPrefix(m, marker.Correction) && m != c.markerFor(marker.Correction, c.own)))
 }
 
-// wasDeleted reports whether an element was deleted for a user that did not see its counterpart.
+// wasDeleted reports whether an element was deleted for a user that did not see its counterpart, or is typed text of
+// which another withdrawal has made the copy that stays.
 func (c *correction) wasDeleted(e, counterpart element) bool {
 	withdrawal := c.markerFor(marker.Correction, c.own)
 	return !c.own.endsLine() && slices.ContainsFunc(e.Deleted, func(n int) bool {
 		m := c.MarkOf(n)
-		isRepeated := m != withdrawal && strings.HasPrefix(m, marker.Correction)
-		return (m == "" || isRepeated) && !c.Graph.Contains([]int{n}, counterpart.Inserted)
+		isByOther := m != withdrawal && strings.HasPrefix(m, marker.Correction)
+		switch {
+		case c.Graph.Contains([]int{n}, counterpart.Inserted):
+			return false
+		case isByOther && c.isTyped(e.stretch) && m != c.MarkOf(e.Inserted):
+			// Both have moved it, and must agree on one copy.
+			return m > withdrawal
+		}
+		return m == "" || isByOther
 	})
 }
 
