@@ -70,8 +70,8 @@ type twinHistory struct {
 	words []*jotting
 	undos map[*replica][]func() // what the next undos of each mean
 
-	isNested    bool // twins are merged into twins too
-	isCompacted bool // the last twin is, so the page may keep what that had deleted
+	isNested  bool // twins are merged into twins too
+	compacted map[int]bool
 }
 
 func (h *twinHistory) jot(r *replica, doc int) {
@@ -113,7 +113,8 @@ func count(list []string, word string) int {
 	return len(list) - len(slices.DeleteFunc(slices.Clone(list), func(w string) bool { return w == word }))
 }
 
-// check finds lost and damaged words. Doubled ones, and deleted ones that are back, are a known limit of nested merges.
+// check finds lost, damaged and doubled words, and deleted ones that are back. A compaction limits the last two as
+// docs/protocols/workspaces.md says.
 func (h *twinHistory) check(page *replica) {
 	h.t.Helper()
 	lines, items := page.words()
@@ -123,8 +124,9 @@ func (h *twinHistory) check(page *replica) {
 			n := count(got, j.word)
 			known += n
 			isLost := n == 0 && j.dropped+j.struck == 0
-			isSurplus := n > 1 || (n == 1 && j.dropped > 0 && !h.isCompacted)
-			if isLost || (isSurplus && !h.isNested) {
+			isSurplus := n > 1 || (n == 1 && j.dropped > 0 && !h.compacted[lastTwin])
+			isTraceable := !h.isNested || len(h.compacted) == 0
+			if isLost || (isSurplus && isTraceable) {
 				h.t.Errorf("%s is there %d times", j.word, n)
 			}
 		}
@@ -137,14 +139,14 @@ func (h *twinHistory) check(page *replica) {
 	}
 }
 
-// Five devices write, delete and undo in a page and three twins, and compact them. In every other history
-// they merge twins into twins too.
+// Five devices write, delete and undo in a page and three twins. In half of the histories they merge twins into
+// twins too, and in half they compact.
 func TestTwinsKeepEditsInRandomHistories(t *testing.T) {
 	const devices, docs = 5, lastTwin + 1
 	for seed := range *twinSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
-			h := &twinHistory{t: t, rng: rng, all: desks(t, devices, docs), undos: make(map[*replica][]func()), isNested: seed%2 == 1}
+			h := &twinHistory{t: t, rng: rng, all: desks(t, devices, docs), undos: make(map[*replica][]func()), isNested: seed%2 == 1, compacted: make(map[int]bool)}
 			for doc := range docs {
 				h.words = append(h.words, &jotting{word: string(rune('a' + doc)), isLast: doc == lastTwin})
 			}
@@ -178,10 +180,10 @@ func TestTwinsKeepEditsInRandomHistories(t *testing.T) {
 					t.Log("merges all")
 					d.merge(0, 1, 2, 3)
 				case 12:
-					if rng.IntN(3) == 0 {
+					if rng.IntN(3) == 0 && seed%8 >= 4 {
 						t.Log("compacts", doc)
 						compact(h.all, doc)
-						h.isCompacted = h.isCompacted || doc == lastTwin
+						h.compacted[doc] = true
 						for _, d := range h.all {
 							delete(h.undos, d[doc])
 						}

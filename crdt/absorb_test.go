@@ -9,6 +9,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/internal/inspect"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -86,8 +87,16 @@ func (r *replica) correct(applied []block.Block) {
 	}
 }
 
-// merge merges twins into one of the documents, in the order of a workspace.
+// merge does what a workspace does: it brings the twins up to date, and then gives a document what it lacks of them.
 func (d desk) merge(into int, twins ...int) {
+	for i, twin := range slices.Backward(twins) {
+		isForeign := func(third int) bool { return !inspect.HasMerged(d[twin].Doc, d[third].ID()) }
+		d.absorb(twin, slices.DeleteFunc(slices.Clone(twins[i+1:]), isForeign)...)
+	}
+	d.absorb(into, twins...)
+}
+
+func (d desk) absorb(into int, twins ...int) {
 	for i := range twins {
 		for _, twin := range slices.Concat(twins[i:i+1], twins[:i+1]) {
 			must.Get(d[into].Absorb(d[twin].Doc))

@@ -308,6 +308,9 @@ func TestTwinsAreMergedInAChain(t *testing.T) {
 		edit(t, o.bob.open(ids[2]), jot("x"))
 		o.bob.forge(func(tx *crdt.Tx) { tx.Map("docs").Map(ids[0]).Set("name", "today") })
 		o.bob.merges("xc/b/a [x c b a] 4, 0 conflicts")
+		if got := view(t, o.bob.open(ids[1]))["text"]; got != "xc\nb" {
+			t.Errorf("the twin in the middle has %q, want the last one's change too", got)
+		}
 	})
 }
 

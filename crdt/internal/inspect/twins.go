@@ -13,6 +13,12 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/receipt"
 )
 
+// HasMerged reports whether a document has any version of a twin.
+func HasMerged(doc Doc, twin commit.ID) bool {
+	d := doc.inner()
+	return len(receipt.Read(d.State.Root, d.ID, twin.String()).Last()) > 0
+}
+
 // DisputedTwins returns the twins of which some commits withdraw a merge, or make one lose.
 func DisputedTwins(doc Doc, commits []block.Block) (twins []commit.ID, _ error) {
 	d := doc.inner()

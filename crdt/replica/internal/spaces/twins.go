@@ -130,6 +130,10 @@ func (w *Workspace) Merge(ctx context.Context, nameOrID string) (page WorkspaceD
 
 		id, twins := w.family(l, id)
 		page = entryOf(l, id)
+		if conflicts, err = w.refresh(ctx, page.ID, twins); err != nil {
+			return err
+		}
+
 		for i, twin := range twins {
 			found, err := w.absorbLast(ctx, page.ID, twins[:i+1])
 			conflicts = append(conflicts, found...)
@@ -148,6 +152,39 @@ func (w *Workspace) Merge(ctx context.Context, nameOrID string) (page WorkspaceD
 		return nil
 	})
 	return page, conflicts, err
+}
+
+// refresh precedes a merge that is due. A twin that has absorbed others would bring the page its old copy of them, with
+// the lines that they have deleted since. So it first gets their changes itself.
+func (w *Workspace) refresh(ctx context.Context, page commit.ID, twins []commit.ID) (conflicts []Conflict, _ error) {
+	isDue := func(twin commit.ID) bool { return !w.hasAbsorbed(ctx, page, twin) }
+	if len(twins) < 2 || !slices.ContainsFunc(twins, isDue) {
+		return nil, nil
+	}
+
+	// A document absorbs only those with greater IDs, so they go first.
+	twins = slices.SortedFunc(slices.Values(twins), commit.ID.Compare)
+	for i, twin := range slices.Backward(twins) {
+		doc, err := w.await(ctx, twin)
+		if err != nil {
+			return conflicts, fmt.Errorf("open %s: %w", twin, err)
+		}
+		own, err := stored.Query(ctx, doc, func(s *stored.State) []commit.ID {
+			return slices.DeleteFunc(slices.Clone(twins[i+1:]), func(id commit.ID) bool { return !inspect.HasMerged(s.Core, id) })
+		})
+		if err != nil {
+			return conflicts, err
+		}
+
+		for k := range own {
+			found, err := w.absorbLast(ctx, twin, own[:k+1])
+			conflicts = append(conflicts, found...)
+			if err != nil {
+				return conflicts, err
+			}
+		}
+	}
+	return conflicts, nil
 }
 
 // absorbLast gives a page what it lacks of the last of some twins. Its receipts may make those of any of them lose, so it
