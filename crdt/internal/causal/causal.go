@@ -1,7 +1,5 @@
 // Package causal tracks the causal order of a document's commits.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/crdt].
-//
 // A merge must know which commits an author had seen. A [Graph] holds the parents of each commit, and compares versions
 // by walking back from their heads. Read causal.go first; diff.go compares versions, and order.go sorts commits.
 //

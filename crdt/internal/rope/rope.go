@@ -1,7 +1,5 @@
 // Package rope (inner: import it only for [Unit], use crdt) stores a long text for fast edits at any position.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/crdt].
-//
 // Positions count Unicode code points, as in all of crdt, and convert to and from UTF-8 bytes
 // and the UTF-16 units of JavaScript, Java and LSP. Text is not normalised.
 //

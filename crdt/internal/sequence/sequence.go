@@ -1,7 +1,5 @@
 // Package sequence merges concurrent insertions and deletions in a text or list.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/crdt].
-//
 // It implements eg-walker (Gentle and Kleppmann, EuroSys 2025). The state is a log of
 // operations with their original positions. Sequential operations are just appended. For
 // concurrent ones, a walker replays the log since the last critical commit through a temporary

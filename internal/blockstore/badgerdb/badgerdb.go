@@ -2,8 +2,6 @@
 // those that cannot be opened. It also replaces badger's compactors (compact.go), and checks that no merge loses a
 // table (step.go).
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
-//
 // It returns a plain *badger.DB. Repairing or rebuilding the content is the caller's job. Read badgerdb.go first,
 // where [Open] lists the defects of badger that the package works around, and then commit.go.
 //

@@ -1,8 +1,6 @@
 // Package index maps each block's multihash to its segment, offset,
 // length and checksum, in a badger database.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
-//
 // Read index.go first, then update.go and list.go. The package never reads a segment. All its data is derived from
 // the segments, so the caller can rebuild it after ErrDamaged.
 //

@@ -1,8 +1,6 @@
 // Package segment stores blocks in append-only files called segments.
 // Each is a valid CARv1 file that any IPFS tool can read.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
-//
 //	N.car   header | section | section | ...
 //	section varint(n) | CID | bytes          n = length of CID and bytes together
 //

@@ -1,8 +1,6 @@
 // Package pack encodes the numbers and byte strings of operations and snapshots.
 // Numbers are minimal varints, as in encoding/binary.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/crdt].
-//
 // Invariant: Count never exceeds the remaining input, so an allocation sized by it is backed by
 // at least one received byte per item.
 package pack

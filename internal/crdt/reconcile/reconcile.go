@@ -1,8 +1,6 @@
 // Package reconcile implements range-based set reconciliation (Meyer, SRDS
 // 2023). It finds the commits that a peer lacks when the two replicas know none of each other's heads.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/crdt/replica].
-//
 // Commits are sorted by generation, then ID. A question is a range. A peer with few commits in
 // it lists them; otherwise it splits the range evenly and returns a fingerprint (Print) of each
 // part. Parts whose fingerprints differ are the next questions. With n commits and d

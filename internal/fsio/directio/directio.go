@@ -1,8 +1,6 @@
 // Package directio bypasses the page cache for large writes and for
 // reads of huge files, on Linux file systems with O_DIRECT. Elsewhere it reads and writes normally.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
-//
 // Caching data that will not be read soon costs up to a CPU second per GiB and evicts other programs' pages. Direct
 // writes still need an fsync to be durable.
 //

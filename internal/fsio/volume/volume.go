@@ -1,8 +1,6 @@
 // Package volume provides file system operations that package os lacks:
 // free space, fsync of data and directories, preallocation, and detection of disk-full and read-only errors.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/blockstore/disk].
-//
 // It knows no store format. Read volume.go first; the other files have the calls of each system. Package directio
 // handles large writes.
 //

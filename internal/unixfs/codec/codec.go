@@ -1,7 +1,5 @@
 // Package codec decodes blocks into nodes and links, and encodes nodes.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/unixfs].
-//
 // Node is a UnixFS node: a dag-pb block whose data is a UnixFS message. Decode reads one, and Encode writes the same
 // bytes as Kubo. Links extracts only the links, from dag-pb, dag-cbor, dag-json, dag-jose, git, raw, json and cbor
 // blocks.

@@ -1,8 +1,6 @@
 // Package shard maps the hash of an entry's name to its slot in a HAMT-sharded
 // directory.
 //
-// This inner package is public only for compatibility. Use [github.com/p2pnode/p2pnode/unixfs].
-//
 // A HAMT (hash array mapped trie) node has a fixed number of slots, its fanout. Each level uses the next log2(fanout)
 // bits of the hash as the slot; colliding names move down until their hashes differ. A node's block lists only
 // occupied slots: a bitfield marks them, and each link's name starts with its slot in hexadecimal. A link with only
