@@ -154,7 +154,7 @@ func (s *server) docCat(ctx context.Context, r *request, w *dataWriter) error {
 	if err != nil {
 		return err
 	}
-	blob, err := blobAt(ctx, d, path)
+	blob, err := s.blobAt(ctx, d, path)
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,12 @@ func (s *server) sendAttachment(ctx context.Context, r *request, w *dataWriter, 
 }
 
 // blobAt returns the attachment at a path, whose last key may be an index in a list or set.
-func blobAt(ctx context.Context, d *replica.Doc, path []string) (commit.Blob, error) {
+func (s *server) blobAt(ctx context.Context, d *replica.Doc, path []string) (commit.Blob, error) {
+	locked, err := d.Locked(ctx) // before Get, as in docGet
+	if err != nil {
+		return commit.Blob{}, err
+	}
+
 	v, ok, err := d.Get(ctx, path...)
 	if i, notIndex := strconv.Atoi(path[len(path)-1]); err == nil && !ok && notIndex == nil {
 		v, _, err = d.Get(ctx, path[:len(path)-1]...)
@@ -191,6 +196,8 @@ func blobAt(ctx context.Context, d *replica.Doc, path []string) (commit.Blob, er
 	switch {
 	case err != nil:
 		return blob, err
+	case !ok && locked > 0:
+		return blob, s.lockedError(ctx, d, locked)
 	case !ok:
 		return blob, &Error{Code: CodeNotFound, Message: fmt.Sprintf("no value at %s", Pointer(path))}
 	case !isBlob:
