@@ -104,7 +104,7 @@ type SwarmPeerStat struct {
 	RTT      time.Duration `json:"rtt"`       // round-trip time in nanoseconds
 	Asked    int           `json:"asked"`     // bytes requested from it
 	Queued   int           `json:"queued"`    // bytes waiting to be sent to it
-	Chokes   bool          `json:"chokes"`    // it accepts no requests from this node
+	Chokes   bool          `json:"chokes"`    // always false
 	Choked   bool          `json:"choked"`    // always false
 	Stalled  bool          `json:"stalled"`   // it has stopped delivering
 }

@@ -67,17 +67,3 @@ func (d *driver) endNodeWaits() {
 
 // StopsMax is the limit of FetchOptions.Stops.
 const StopsMax = frame.StopsMax
-
-// Order is the order in which a DAG's blocks are fetched.
-type Order = swarm.Order
-
-// The orders.
-const (
-	// Rarest fetches all blocks, rarest first, so that downloaders can soon serve each other.
-	Rarest = swarm.Rarest
-	// Forward fetches all blocks in reading order: the one that Get waits for first, then a limited
-	// read-ahead.
-	Forward = swarm.Forward
-	// Parts fetches only the blocks that Get and Prefetch ask for.
-	Parts = swarm.Parts
-)

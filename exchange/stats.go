@@ -16,19 +16,13 @@ import (
 // Stats holds the exchange's counters since Run. Sizes are in bytes.
 type Stats struct {
 	swap.Stats
-	Swarm         SwarmStats    `json:"swarm"`
+	Swarm         swarm.Stats   `json:"swarm"`
 	Limits        Limits        `json:"limits"`
 	UnsavedBlocks int           `json:"unsaved_blocks"` // fetched, not stored yet
 	Waiting       int           `json:"waiting"`        // blocks that Gets wait for
 	Table         []PeerStats   `json:"table"`
 	Members       []MemberStats `json:"members"` // peers that speak the swarm protocol
 }
-
-// BitswapStats holds the counters of bitswap, which [Stats] embeds.
-type BitswapStats = swap.Stats
-
-// SwarmStats holds the counters of the swarm protocol.
-type SwarmStats = swarm.Stats
 
 // PeerStats describes one bitswap peer.
 type PeerStats = swap.PeerStats

@@ -117,13 +117,8 @@ func trafficOf(st control.Stat) []traffic {
 		t.Queued += p.Queued
 		t.Rate = max(t.Rate, p.Rate)
 		t.RTTNS = cmp.Or(t.RTTNS, int64(p.RTT))
-		switch {
-		case p.Stalled:
+		if p.Stalled {
 			t.State = "silent"
-		case p.Chokes:
-			t.State = "chokes us"
-		case p.Choked:
-			t.State = "waits"
 		}
 	}
 
@@ -135,11 +130,6 @@ func trafficOf(st control.Stat) []traffic {
 		return cmp.Or(cmp.Compare(b.BytesIn+b.BytesOut, a.BytesIn+a.BytesOut), cmp.Compare(b.BlocksByName, a.BlocksByName), strings.Compare(a.Peer, b.Peer))
 	})
 	return list
-}
-
-// stateText returns the table's word for a state, whose spelling in JSON is fixed.
-func stateText(state string) string {
-	return map[string]string{"silent": "stalled", "chokes us": "choking this node", "waits": "choked"}[state]
 }
 
 func (a *app) printTraffic(all exchanged) error {
@@ -157,7 +147,7 @@ func (a *app) printTraffic(all exchanged) error {
 		}
 		name := t.Peer
 		if t.State != "" {
-			name += " (" + stateText(t.State) + ")"
+			name += " (stalled)"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s/s\t%v\t  %s\n", env.Size(t.BytesIn), env.Size(t.BytesDup), t.BlocksByName, env.Size(t.BytesOut), ratio,
 			env.Size(int64(t.Rate)), time.Duration(t.RTTNS).Round(time.Millisecond/10), name)
