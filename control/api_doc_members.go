@@ -113,7 +113,7 @@ func (c *Client) InviteCard(ctx context.Context, doc, card string, o InviteOptio
 	return post[Ticket](ctx, c, "doc/invite", q)
 }
 
-// SetRole changes a person's role in a private document. member is the key of the person or of one of their devices.
+// SetRole changes a person's role in a document. member is the key of the person or of one of their devices.
 func (c *Client) SetRole(ctx context.Context, doc, member, role string) (Edited, error) {
 	return post[Edited](ctx, c, "doc/role", url.Values{"doc": {doc}, "member": {member}, "role": {role}})
 }

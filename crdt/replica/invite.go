@@ -55,7 +55,7 @@ func (d *Doc) inviteWith(ctx context.Context, device commit.Author, f func(*memb
 	return d.privateTicket(context.WithoutCancel(ctx), device, nil) // the role is granted
 }
 
-// SetRole changes a person's role in a private document. The argument who is the key of the person or of one of the
+// SetRole changes a person's role in a document. The argument who is the key of the person or of one of the
 // devices. Only that device becomes an owner; the others become managers. None removes the person, as Remove does.
 //
 // A demotion ends the old grants and makes new ones in one commit, and so needs a higher role than the person's. The

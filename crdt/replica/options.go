@@ -66,8 +66,7 @@ type Options struct {
 	// MemorySizeMax is the approximate memory in bytes above which the least recently used
 	// documents are evicted from memory. Default 256 MiB.
 	MemorySizeMax int64
-	// BeforePrivate, if not nil, is called before a private document is stored, and may refuse that. Older builds cannot
-	// open one.
+	// BeforePrivate, if not nil, is called before a private document is stored, and may refuse that.
 	BeforePrivate func() error
 	// BeforeErase, if not nil, is called before the data of a forgotten or purged document is deleted, to delete what the
 	// caller keeps about it. After an error or a crash, the next Open calls it again.

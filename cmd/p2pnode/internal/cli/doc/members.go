@@ -90,7 +90,7 @@ func (a *app) docInvite(ctx context.Context, b *env.Backend, doc, card string, o
 }
 
 func docRoleCommand(a *app) *cobra.Command {
-	cmd := a.docAt(env.Writes(), "role NAME MEMBER ROLE", "Change a person's role in a private document: read, write, manage or owner", cobra.ExactArgs(3),
+	cmd := a.docAt(env.Writes(), "role NAME MEMBER ROLE", "Change a person's role in a document: read, write, manage or owner", cobra.ExactArgs(3),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			if args[2] == "none" {
 				return env.Usage("none is not a role; to remove a member: p2pnode doc revoke NAME MEMBER")
