@@ -288,6 +288,26 @@ func TestEditsOfALostMerge(t *testing.T) {
 	}
 }
 
+// A user deletes a word from a merge that loses, and undoes that once the withdrawal has repeated the deletion.
+func TestAnUndoneDeletionOutlastsAWithdrawal(t *testing.T) {
+	for _, user := range []int{1, 2} { // the merge's author, and another
+		all := desks(t, 3, 2)
+		ann, bob := all[0], all[1]
+		ann[1].jot("x")
+		ann.merge(0, 1)
+		bob.merge(0, 1)
+		all[user].fetch(bob)
+		all[user][0].drop("b")
+		meet(all...)
+
+		all[user][0].sealAfter(all[user][0].Undo())
+		meet(all...)
+		bob.merge(0, 1)
+		meet(all...)
+		ann[0].hasOnce("a", "b", "x")
+	}
+}
+
 // Bob merges some edits of the twin, and undoes them there. His merge loses to Ann's, which has not read them.
 func TestAnUndoInTheTwinReachesALostMerge(t *testing.T) {
 	all := desks(t, 2, 2)

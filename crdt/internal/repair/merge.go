@@ -49,8 +49,7 @@ func (c *correction) withdraw(merges []merge) {
 	for _, m := range merges {
 		// Edits move only between two copies in a text. Any other insertion is just deleted.
 		if c.target.Kind != commit.Text || m.theirs == nil || len(m.theirs.elements) == 0 || len(m.mine.elements) == 0 {
-			p.delete(m.mine.elements...)
-			p.delete(c.deletedFromList(m)...)
+			c.planDeletion(p, m)
 			continue
 		}
 		if twins := m.twins(); !c.isRepairedByHand(twins) {
@@ -62,6 +61,26 @@ func (c *correction) withdraw(merges []merge) {
 	if len(p.links) > 0 {
 		c.MoveMarks(c.path, p.places())
 	}
+}
+
+// planDeletion plans a withdrawal that moves nothing. In a list, a user's deletion reaches the element that stands.
+func (c *correction) planDeletion(p *plan, m merge) {
+	stays := make(map[int]bool)
+	for _, t := range c.listTwins(m) {
+		stays[t.mine.number()] = c.hasReturned(t)
+		if c.wasDeleted(t.mine, t.theirs) {
+			p.delete(t.theirs)
+		}
+	}
+	p.delete(where(m.mine.elements, func(e element) bool { return !stays[e.number()] })...)
+}
+
+// hasReturned reports whether the withdrawal has repeated a deletion that was undone since. The element that shows is
+// then the only copy.
+func (c *correction) hasReturned(t twin) bool {
+	withdrawal := c.markerFor(marker.Correction, c.own)
+	isByOther := func(n int) bool { return c.MarkOf(n) != withdrawal }
+	return t.mine.Shows() && len(t.theirs.Deleted) > 0 && !slices.ContainsFunc(t.theirs.Deleted, isByOther)
 }
 
 // isRepairedByHand reports whether users that saw the text twice have deleted most of it once. A correction would then
@@ -100,6 +119,11 @@ func (c *correction) planMerge(p *plan, m merge, twins []twin, moved map[int]ele
 		isInPlace := (e.index < first.index && first.index < theirs[0].index) || (e.index > last.index && last.index > theirs[0].index)
 
 		switch {
+		case isPaired && c.hasReturned(twin{e, counterpart}):
+			to = counterpart.end()
+			if !c.isHelping {
+				p.move(e, to, c.target.Part(e.start(), 1))
+			}
 		case isPaired:
 			// The counterpart takes over the element's formats, and a user's deletion of it.
 			to = counterpart.end()

@@ -147,8 +147,8 @@ func (c *correction) unsureOf(mine *insertion, counterparts map[int]element) map
 	return unsure
 }
 
-// deletedFromList returns the standing elements of a list whose copies in a lost merge users have deleted.
-func (c *correction) deletedFromList(m merge) (list []element) {
+// listTwins pairs the elements that a lost merge has put into a list with those that stand.
+func (c *correction) listTwins(m merge) (list []twin) {
 	if !c.own.mergesTwin() || c.target.Kind != commit.List || m.theirs == nil {
 		return nil
 	}
@@ -157,9 +157,7 @@ func (c *correction) deletedFromList(m merge) (list []element) {
 	i, k := 0, 0
 	for _, h := range append(hunks, diff.Hunk{Start: len(mine)}) {
 		for ; i < h.Start; i, k = i+1, k+1 {
-			if c.wasDeleted(mine[i], theirs[k]) {
-				list = append(list, theirs[k])
-			}
+			list = append(list, twin{mine[i], theirs[k]})
 		}
 		i, k = h.End, h.ReplEnd
 	}
