@@ -93,7 +93,7 @@ func TestJoinDuringCompact(t *testing.T) {
 func TestNoBlameForWaitingCommit(t *testing.T) {
 	inLab(t, func(l *lab) {
 		a := l.person(1, replica.Options{Interval: time.Hour})
-		d := a.create("notes", writer(2))
+		d := a.create("notes", writer(2), writer(3))
 		blocks, heads := genesis(t, l, a, d)
 		parent, head := made(t, 2, d.ID(), blocks, heads, set("k", 1))
 		bad, err := (&commit.Commit{Gen: 9, Author: authorOf(2), Parents: []commit.Parent{{ID: head.ID}}}).Encode()

@@ -69,11 +69,11 @@ func TestDocumentPackagesAreThoseOfCRDT(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, path := range pkg.Imports {
-			if p := packageOf(path + ".F"); strings.HasPrefix(p, "crdt/") && !slices.Contains(used, p) {
+			if p := packageOf(path + ".F"); strings.HasPrefix(strings.TrimPrefix(p, "internal/"), "crdt/") && !slices.Contains(used, p) {
 				used = append(used, p)
 			}
 		}
-		if !strings.Contains(used[i], "/internal/") && !slices.Contains(documentPackages(), used[i]) {
+		if !strings.Contains(used[i], "internal/") && !slices.Contains(documentPackages(), used[i]) {
 			t.Errorf("%s is not listed", used[i])
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -20,6 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -152,9 +154,19 @@ func sendLink(t *testing.T, from, to user) {
 	answer, err := http.Get(from.ticket() + "zip/")
 	must.Succeed(t, err)
 	defer answer.Body.Close()
-	if got, err := io.ReadAll(answer.Body); err != nil || !bytes.Equal(got, to.saved("album.zip")) {
-		t.Errorf("the link gives another archive than Save: %v", err)
+	got, want := zipContents(must.Get(io.ReadAll(answer.Body))), zipContents(to.saved("album.zip"))
+	if !maps.Equal(got, want) {
+		t.Errorf("the link gives the files %v, and Save %v", got, want)
 	}
+}
+
+// zipContents returns the checksums of an archive's entries by their names. It leaves out their times, which a link sets.
+func zipContents(archive []byte) map[string]uint32 {
+	sums := make(map[string]uint32)
+	for _, f := range must.Get(zip.NewReader(bytes.NewReader(archive), int64(len(archive)))).File {
+		sums[f.Name] = f.CRC32
+	}
+	return sums
 }
 
 func sendFolder(t *testing.T, from, to user) {
@@ -172,7 +184,7 @@ func sendFolder(t *testing.T, from, to user) {
 	got := to.saved("album.zip")
 	archive, err := zip.NewReader(bytes.NewReader(got), int64(len(got)))
 	must.Succeed(t, err)
-	if inner, err := fs.ReadFile(archive, "album/inner/"+name); !bytes.Equal(inner, data) || len(archive.File) != 3 {
+	if inner, err := fs.ReadFile(archive, "album/inner/"+naming.FitWindows(name)); !bytes.Equal(inner, data) || len(archive.File) != 3 {
 		t.Errorf("the zip has %d entries and a file of %d bytes: %v", len(archive.File), len(inner), err)
 	}
 	to.see("#total-down", "3.1 MB")
