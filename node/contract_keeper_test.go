@@ -16,8 +16,6 @@ func keeperMethods() []method {
 		{"replica.Doc.WaitKept", onPrivate | mayFail | takesZero, with([]commit.ID{})},
 		{"replica.Doc.IsKeeper", onPrivate | reports, nil},
 		{"replica.Doc.Keepers", onPrivate, nil},
-		{"replica.Doc.Kept", onPrivate | reports, nil},
-		{"replica.Doc.Synced", onPrivate | mayFail | takesZero, with([]commit.ID{})},
 		{"replica.Replica.DropKept", mayFail, with(commit.ID{1})},
 		{"replica.Replica.KeeperStats", reports, nil},
 		{"replica.Replica.Kept", 0, nil},

@@ -254,7 +254,6 @@ var baseMethods = []method{
 	{"replica.Doc.Name", 0, nil},
 	{"replica.Doc.Presences", waits | onPrivate, nil},
 	{"replica.Doc.SetPresence", onPrivate, with("tab", []byte("here"))},
-	{"replica.Doc.Delivered", onPrivate | mayFail | takesZero, with([]commit.ID{})},
 	{"replica.Doc.WaitDelivered", onPrivate | mayFail | takesZero, with([]commit.ID{})},
 	{"replica.Doc.Rebuild", 0, nil},
 	{"replica.Doc.Recoverable", 0, nil},
