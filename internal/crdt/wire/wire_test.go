@@ -20,8 +20,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/crdt/reconcile"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
-	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func random32(rng *rand.Rand) (b [32]byte) {
