@@ -55,16 +55,35 @@ func (x *Exchange) takeBatch() []block.Block {
 }
 
 // save stores a batch. When Run ends the store still gets flushTime, since the blocks have been downloaded already.
+//
+// A batch mixes the blocks of all sessions, and a store that lacks room for one refuses them all. So after a failure
+// the smallest blocks are tried again, in ever smaller parts, until one fails by itself. The rest is no smaller.
 func (x *Exchange) save(ctx context.Context, batch []block.Block) {
 	put, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(flushTime, cancel) })()
-	err := x.o.Store.Put(put, batch...)
-	if err != nil {
-		x.log.Error("store fetched blocks", "blocks", len(batch), "err", err)
-		x.noteStoreError(err)
-	}
 
+	for count := len(batch); len(batch) > 0; {
+		part := batch[:min(count, len(batch))]
+		err := x.o.Store.Put(put, part...)
+		switch {
+		case err == nil:
+			x.settle(ctx, part, nil)
+			batch = batch[len(part):]
+		case len(part) > 1 && put.Err() == nil:
+			batch = slices.SortedStableFunc(slices.Values(batch), func(a, b block.Block) int { return a.Size() - b.Size() })
+			count = len(part) / 2
+		default:
+			x.log.Error("store fetched blocks", "blocks", len(batch), "err", err)
+			x.noteStoreError(err)
+			x.settle(ctx, batch, err)
+			return
+		}
+	}
+}
+
+// settle ends the wait of blocks for the store. err is nil if they are stored.
+func (x *Exchange) settle(ctx context.Context, batch []block.Block, err error) {
 	// Stored or not, the blocks stop being pending, and their bytes return to the budget for unsaved blocks.
 	held := swap.Held{Blocks: make([]swap.Sized, len(batch))}
 	var size int64
@@ -134,7 +153,8 @@ func (x *Exchange) Flush(ctx context.Context) error {
 }
 
 // Flush returns nil once every block that the session returned is stored. It reports any store
-// failure during the session's lifetime, even for another session's block.
+// failure during the session's lifetime, even for another session's block, since a caller may have
+// read that one by Unsaved. After such an error, the store tells whether the caller's blocks are there.
 func (s *Session) Flush(ctx context.Context) error {
 	if err := s.x.Flush(ctx); err != nil {
 		return err

@@ -3,6 +3,7 @@ package exchange_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -86,6 +87,44 @@ func TestFullStoreDoesNotStallTheSender(t *testing.T) {
 		// A leaf that was fetched ahead and dropped comes a second time.
 		if took, bound := time.Since(began), 2*time.Second*size*8/rate; took > bound*3/2 {
 			t.Errorf("took %v, where the link needs %v for two copies", took, bound)
+		}
+	})
+}
+
+// tightStore has room only for small blocks. Its Put is slow, so that the blocks of several sessions share one.
+type tightStore struct {
+	blockstore.Store
+	blockSizeMax int // bytes
+}
+
+func (s tightStore) Put(ctx context.Context, blocks ...block.Block) error {
+	<-time.After(time.Second)
+	if slices.ContainsFunc(blocks, func(b block.Block) bool { return b.Size() > s.blockSizeMax }) {
+		return errors.New("disk is full")
+	}
+	return s.Store.Put(ctx, blocks...)
+}
+
+func TestBlockThatFitsIsStoredBesideOnesThatDoNot(t *testing.T) {
+	inWorld(t, 20*time.Millisecond, func(w *world) {
+		store := blockstore.NewMem()
+		film, pictures := fill(t, store, 30, 20_000), fill(t, store, 30, 2000)
+		seed, h := w.host(100*mbit, 100*mbit), w.host(100*mbit, 100*mbit)
+		w.run(seed, exchange.Options{Store: store})
+		mine := tightStore{blockstore.NewMem(), 2000}
+		x := w.run(h, exchange.Options{Store: mine})
+		connect(t, h, seed)
+
+		watching, pinning := x.Session(w.ctx), x.Session(w.ctx)
+		getAll(w.ctx, t, watching, film)
+		getAll(w.ctx, t, pinning, pictures)
+		if err := watching.Flush(w.ctx); err == nil {
+			t.Error("Flush reports no failure, although the film is not stored")
+		}
+		for i, c := range pictures {
+			if _, err := mine.Size(w.ctx, c); err != nil {
+				t.Fatalf("picture %d: %v", i, err)
+			}
 		}
 	})
 }
