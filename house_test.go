@@ -163,7 +163,7 @@ var (
 		"internal/exchange/alarm", "internal/exchange/exchangetest", "internal/exchange/flow", "internal/exchange/frame",
 		"internal/exchange/machine", "internal/exchange/partial", "internal/exchange/skeleton", "internal/exchange/source",
 		"internal/exchange/swap", "internal/exchange/swarm", "internal/exchange/upload", "internal/exchange/wire",
-		"internal/net/ticket",
+		"internal/net/silence", "internal/net/ticket",
 		"internal/unixfs/codec", "internal/unixfs/shard",
 	}, documentPackages()...)
 	noClock = append([]string{"unixfs", "unixfs/build"}, noGoroutines...)

@@ -17,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/internal/net/conntrim"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
@@ -232,7 +233,7 @@ func (n *Node) runNetwork(o Options) {
 	n.runRoutes(o)
 	n.background("paths", func(ctx context.Context) error { n.paths.Run(ctx); return nil })
 	n.background("identify", func(ctx context.Context) error { return p2phost.Reidentify(ctx, n.host) })
-	n.background("redial", func(ctx context.Context) error { redial.Watch(ctx, n.host); return nil })
+	n.background("liveness", func(ctx context.Context) error { liveness.Watch(ctx, n.host); return nil })
 	n.background("promises", func(ctx context.Context) error { n.reconcileProvided(ctx); return nil })
 	n.background("events", n.logEvents)
 	n.background("gossip", n.gossip.Run)

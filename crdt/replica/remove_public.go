@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
@@ -83,7 +84,7 @@ func (h *publicHolder) Dial(ctx context.Context) (restored bool) {
 }
 
 func (h *publicHolder) Ask(ctx context.Context) (online bool) {
-	redial.Probe(ctx, h.doc.Station().Host, h.peer)
+	liveness.Check(ctx, h.doc.Station().Host, h.peer)
 	h.Dial(ctx)
 	return h.isConnected()
 }

@@ -2,7 +2,6 @@ package netpath
 
 import (
 	"io"
-	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -63,6 +62,4 @@ func LastHeard(h host.Host, c network.Conn) time.Time {
 }
 
 // HeardSince reports whether the muxer or a Reader has got bytes on the path after t.
-func (e Estimate) HeardSince(t time.Time) bool {
-	return slices.ContainsFunc(e.conns, func(r reading) bool { return r.heard.After(t) })
-}
+func (e Estimate) HeardSince(t time.Time) bool { return e.Heard.After(t) }

@@ -31,6 +31,8 @@ const (
 type Estimate struct {
 	// RTT is the round trip with the present queues, and MinRTT without them. Both are 0 if unknown.
 	RTT, MinRTT time.Duration
+	// Heard is when the muxer or a Reader last got bytes.
+	Heard time.Time
 
 	conns []reading
 }
@@ -57,6 +59,9 @@ func Of(h host.Host, p peer.ID) Estimate {
 		one := OfConn(h, c)
 		all.RTT = max(all.RTT, one.RTT)
 		all.MinRTT = leastKnown(all.MinRTT, one.MinRTT)
+		if one.Heard.After(all.Heard) {
+			all.Heard = one.Heard
+		}
 		all.conns = append(all.conns, one.conns...)
 	}
 	return all
@@ -74,7 +79,7 @@ func OfConn(h host.Host, c network.Conn) Estimate {
 	rtt := cmp.Or(max(stats.RTT, above), h.Peerstore().LatencyEWMA(c.RemotePeer()))
 	rtt = min(rtt, RTTMax)
 	least := leastKnown(cmp.Or(stats.MinRTT, stats.RTT), rtt)
-	return Estimate{RTT: rtt, MinRTT: least, conns: []reading{{c, stats, heard}}}
+	return Estimate{RTT: rtt, MinRTT: least, Heard: heard, conns: []reading{{c, stats, heard}}}
 }
 
 // measureAbove returns what a connection's muxer knows. yamux pings as soon as it starts.

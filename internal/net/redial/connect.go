@@ -3,13 +3,17 @@ package redial
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
@@ -61,7 +65,7 @@ func pause(ctx context.Context) bool {
 
 // Now dials a peer, even if a dial of it or of its relays has failed a moment ago.
 func Now(ctx context.Context, h host.Host, p peer.AddrInfo) error {
-	for _, relay := range relaysOf(slices.Concat(p.Addrs, h.Peerstore().Addrs(p.ID))) {
+	for _, relay := range RelaysOf(slices.Concat(p.Addrs, h.Peerstore().Addrs(p.ID))) {
 		ClearBackoff(h, relay)
 	}
 	ClearBackoff(h, p.ID)
@@ -70,9 +74,26 @@ func Now(ctx context.Context, h host.Host, p peer.AddrInfo) error {
 
 // ClearBackoff lets the next dial try every address of a peer. A forced dial would do so too, but use no relay.
 func ClearBackoff(h host.Host, p peer.ID) {
-	if s, ok := h.Network().(*swarm.Swarm); ok {
+	if s, ok := h.Network().(interface{ Backoff() *swarm.DialBackoff }); ok {
 		s.Backoff().Clear(p)
 	}
+}
+
+// AsideTime bounds a dial by Aside that only tests a path.
+const AsideTime = 3 * time.Second
+
+// Aside makes a connection that the host does not learn of. The error is errors.ErrUnsupported if no transport can dial
+// the address.
+func Aside(ctx context.Context, n network.Network, p peer.ID, at ma.Multiaddr) (transport.CapableConn, error) {
+	type dialer interface {
+		TransportForDialing(ma.Multiaddr) transport.Transport
+	}
+	if d, ok := n.(dialer); ok {
+		if t := d.TransportForDialing(at); t != nil {
+			return t.Dial(ctx, at, p)
+		}
+	}
+	return nil, fmt.Errorf("dial %s: %w", at, errors.ErrUnsupported)
 }
 
 // staleRetryTime bounds the dial after a stale refusal: a pause, QUIC's head start of 2 s, and a handshake.

@@ -1,9 +1,6 @@
-// Package redial reconnects to lost peers: it detects half-open connections by probing, closes them, and dials past
-// libp2p's backoff. It also decides how long a dial may take (limits.go).
+// Package redial reconnects to lost peers: it dials past libp2p's backoff, and decides how long a dial may take
+// (limits.go). Package liveness finds out that a peer is lost.
 // It transfers no content and starts no lookup; its callers choose the peers.
-//
-// Invariant: a connection is closed as dead only if nothing has arrived on it since an unanswered probe began, or
-// if its peer has abandoned it.
 package redial
 
 import (
@@ -86,7 +83,8 @@ func PunchLimit(h host.Host, p peer.ID) time.Duration {
 	return max(limit, handshakeTrips*netpath.Of(h, p).RTT)
 }
 
-func relaysOf(addrs []ma.Multiaddr) (relays []peer.ID) {
+// RelaysOf returns the first few relays that addresses lead through.
+func RelaysOf(addrs []ma.Multiaddr) (relays []peer.ID) {
 	for _, a := range addrs {
 		if id := maddr.RelayID(a); id != "" && len(relays) < relaysMax && !slices.Contains(relays, id) {
 			relays = append(relays, id)
@@ -94,6 +92,8 @@ func relaysOf(addrs []ma.Multiaddr) (relays []peer.ID) {
 	}
 	return relays
 }
+
+func relayed(c network.Conn) bool { return maddr.IsRelayed(c.RemoteMultiaddr()) }
 
 // Unsupported reports whether a stream has failed because the peer lacks its protocol, so a retry is pointless.
 func Unsupported(err error) bool { return errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) }

@@ -11,8 +11,10 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
 const (
@@ -36,7 +38,7 @@ func (w *Wait) watch(ctx context.Context) {
 		if w.progressing(p, last) {
 			last, moved = p, time.Now()
 			w.noteMoving()
-		} else if time.Since(moved) >= redial.QuietTime && (w.begun.Load() || w.parked.Load() > 0) {
+		} else if time.Since(moved) >= silence.QuietTime && (w.begun.Load() || w.parked.Load() > 0) {
 			w.reconnect(ctx, sources, last)
 		}
 	}
@@ -111,7 +113,7 @@ func (w *Wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 		if redial.Connected(host, p.ID) {
 			path = netpath.Of(host, p.ID)
 		}
-		redial.Probe(ctx, host, p.ID)
+		liveness.Check(ctx, host, p.ID)
 		if !redial.Connected(host, p.ID) {
 			ready = false
 			host.Peerstore().AddAddrs(p.ID, host.Peerstore().Addrs(p.ID), addrTime)

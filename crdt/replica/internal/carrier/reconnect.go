@@ -18,6 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
 // ErrRedeemed means that a ticket is used, expired or unknown to its issuer.
@@ -60,7 +61,7 @@ func (d *Doc) explainDial(err error) error {
 // progress.
 func (d *Doc) WithReconnect(ctx context.Context, issuer peer.AddrInfo, request func() (moved bool, err error)) error {
 	h, patience := d.station.Host, redial.PatienceOf(ctx)
-	began, begun := time.Now().Add(-redial.QuietTime), patience.Resumed // the issuer may just have answered the step before
+	began, begun := time.Now().Add(-silence.QuietTime), patience.Resumed // the issuer may just have answered the step before
 	for end := (time.Time{}); ; patience.Tell(redial.Moving) {
 		before := h.Network().ConnsToPeer(issuer.ID)
 		moved, err := request()

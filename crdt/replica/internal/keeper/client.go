@@ -25,8 +25,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
 // The pause before a keeper is asked again starts at pauseMin, and doubles up to pauseMax.
@@ -222,7 +224,7 @@ func (cl *Client) requestConnected(ctx context.Context, d Original, keeper peer.
 	abort := func() { _ = s.Reset() } // it fails only if the stream has ended
 	defer abort()
 	defer context.AfterFunc(ctx, abort)()
-	defer time.AfterFunc(redial.QuietTime, func() { redial.Probe(ctx, h, keeper.ID) }).Stop()
+	defer time.AfterFunc(silence.QuietTime, func() { liveness.Expect(h, keeper.ID) }).Stop()
 	_ = s.SetDeadline(time.Now().Add(stream.Timeout + 2*stream.IdleTimeout)) // the keeper pulls before it answers
 	reply, err := cl.exchange(ctx, d, keep.NewConn(s), q, keeper.ID)
 	if errors.Is(err, keep.ErrMalformed) {

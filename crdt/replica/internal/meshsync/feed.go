@@ -23,8 +23,10 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
 const (
@@ -109,7 +111,7 @@ func (d *Doc) notifyRemoved(a commit.Author) {
 // KeepAlive sends a connected member news of no document until ctx ends. A member that fills a slow line with our pulls
 // gets no timely answer to its probes, and would close the connection as dead if it heard nothing else.
 func (m *Mesh) KeepAlive(ctx context.Context, member commit.Author) {
-	for backoff.Sleep(ctx, redial.QuietTime) {
+	for backoff.Sleep(ctx, silence.QuietTime) {
 		m.offer(member, new(wire.News).Frame())
 	}
 }
@@ -150,12 +152,12 @@ func (m *Mesh) queueFrame(to commit.Author, frame []byte, probe bool) {
 
 	if probe {
 		m.o.Station.Background(func(ctx context.Context) {
-			due := backoff.Sleep(ctx, redial.QuietTime)
+			due := backoff.Sleep(ctx, silence.QuietTime)
 			s.mu.Lock()
 			p.feed.probing = false
 			s.mu.Unlock()
 			if due {
-				redial.Probe(ctx, m.o.Station.Host, p.id)
+				liveness.Expect(m.o.Station.Host, p.id)
 			}
 		})
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
 // roundsMax limits the rounds in which members are asked, whose answers may name further ones.
@@ -188,10 +189,10 @@ func (m *reporter) Ask(ctx context.Context) (online bool) {
 	}
 
 	// The connection has just ended. Only a prompt refusal shows that the member is gone, and not behind a full queue.
-	if time.Since(began) < redial.QuietTime {
+	if time.Since(began) < silence.QuietTime {
 		m.Dial(ctx)
 	}
-	return m.isConnected() || m.relayed || time.Since(began) >= redial.QuietTime
+	return m.isConnected() || m.relayed || time.Since(began) >= silence.QuietTime
 }
 
 // hasGoneOffline reports whether the member has turned its sync off since its report. A pull is also reset for other

@@ -21,8 +21,10 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
 const (
@@ -82,18 +84,18 @@ func (st *Stream) Read(b []byte) (int, error) {
 	if st.quiet != nil {
 		read := make(chan struct{})
 		defer close(read)
-		defer time.AfterFunc(redial.QuietTime, func() { st.quiet(read) }).Stop()
+		defer time.AfterFunc(silence.QuietTime, func() { st.quiet(read) }).Stop()
 	}
 	n, err := st.reader.Read(b)
 	st.BytesRead += uint64(n)
 	return n, err
 }
 
-// watchQuiet runs while an answer is overdue, until read is closed. It closes a dead connection. While the peer's other
+// watchQuiet runs while an answer is overdue, until read is closed. It has a dead connection closed. While the peer's other
 // streams bring data it renews the idle timeout, since on a slow line the answer queues behind that data.
-func (st *Stream) watchQuiet(ctx context.Context, h host.Host, p peer.ID, read <-chan struct{}) {
-	redial.Probe(ctx, h, p)
-	for since := time.Now(); backoff.SleepUnless(read, redial.QuietTime); since = time.Now() {
+func (st *Stream) watchQuiet(h host.Host, p peer.ID, read <-chan struct{}) {
+	liveness.Expect(h, p)
+	for since := time.Now(); backoff.SleepUnless(read, silence.QuietTime); since = time.Now() {
 		if netpath.HeardSince(h, p, since) {
 			_ = st.SetReadDeadline(st.deadline()) // the read reports a stream that has ended
 		}
@@ -148,7 +150,7 @@ func Request(ctx context.Context, h host.Host, to peer.ID, id protocol.ID, reque
 	}
 	st := New(ctx, s)
 	st.reader = netpath.Reader(h, s)
-	st.quiet = func(read <-chan struct{}) { st.watchQuiet(ctx, h, to, read) }
+	st.quiet = func(read <-chan struct{}) { st.watchQuiet(h, to, read) }
 	if _, err = st.Write(request); err == nil {
 		err = s.CloseWrite()
 	}

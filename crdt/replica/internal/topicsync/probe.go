@@ -12,7 +12,9 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
 const (
@@ -53,7 +55,7 @@ func (d *Doc) probeLoop(ctx context.Context, topic Topic) {
 				members = append(members[max(0, len(members)+1-syncer.FewMembers):], p)
 			}
 		case <-d.probes:
-			if !backoff.Sleep(ctx, redial.QuietTime) || len(topic.Peers()) > syncer.FewMembers {
+			if !backoff.Sleep(ctx, silence.QuietTime) || len(topic.Peers()) > syncer.FewMembers {
 				continue
 			}
 			for _, p := range d.probeMembers(ctx, members) {
@@ -70,7 +72,7 @@ func (d *Doc) probeMembers(ctx context.Context, members []peer.ID) []peer.ID {
 	h := d.o.Host
 	var probes sync.WaitGroup
 	for _, p := range members {
-		probes.Go(func() { redial.Probe(ctx, h, p) })
+		probes.Go(func() { liveness.Check(ctx, h, p) })
 	}
 	probes.Wait()
 	return slices.DeleteFunc(slices.Clone(members), func(p peer.ID) bool { return redial.Connected(h, p) })

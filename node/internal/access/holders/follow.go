@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access"
@@ -261,7 +262,7 @@ func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
 			if h.pollIssuer(ctx, t, headWait, failures%issuerLookupPeriod == 0) == nil {
 				failures = 0
 			} else {
-				redial.Probe(ctx, h.net.Host, t.Peer.ID)
+				liveness.Check(ctx, h.net.Host, t.Peer.ID)
 			}
 		}
 	})
@@ -276,7 +277,7 @@ func (h *Holders) keepCurrent(ctx context.Context, t *heldTicket) {
 				if peers := h.otherHolders(t); i >= len(peers) {
 					notify.Wait(ctx, news)
 				} else if h.poll(ctx, peers[i], t, headWait) != nil {
-					redial.Probe(ctx, h.net.Host, peers[i])
+					liveness.Check(ctx, h.net.Host, peers[i])
 				}
 			}
 		})

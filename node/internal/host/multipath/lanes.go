@@ -2,7 +2,6 @@ package multipath
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -20,6 +19,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/connstream"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // protocolID carries a request for lanes, of two bytes: their kind and their number. It has no answer.
@@ -177,11 +177,7 @@ func (l *lanes) address(r request) ma.Multiaddr {
 func (l *lanes) dial(ctx context.Context, main network.Conn, addr ma.Multiaddr) (*dialledLane, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*l.timeout(main))
 	defer cancel()
-	t := l.host.Network().(*swarm.Swarm).TransportForDialing(addr)
-	if t == nil {
-		return nil, fmt.Errorf("dial %s: %w", addr, swarm.ErrNoTransport)
-	}
-	c, err := t.Dial(ctx, addr, main.RemotePeer())
+	c, err := redial.Aside(ctx, l.host.Network(), main.RemotePeer(), addr)
 	if err != nil {
 		return nil, err
 	}

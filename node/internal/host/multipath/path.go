@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/connstats"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
@@ -180,7 +181,7 @@ func (p *path) step(ctx context.Context, l *lanes, now time.Time) {
 			p.setCongestionControl(f)
 		}
 		if f.conn != p.main && f.stats.Timeouts >= timeoutsMax {
-			l.tasks.Go(func() { _ = f.conn.Close() }) // its blocks are then sent again
+			l.tasks.Go(func() { liveness.CloseDead(l.host, f.conn) }) // its blocks are then sent again
 		}
 	}
 

@@ -13,6 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 )
 
@@ -100,8 +101,10 @@ func (d *dialGater) InterceptAddrDial(p peer.ID, a ma.Multiaddr) bool {
 		return false
 	}
 	d.relays.resetBlackHoles()
-	if relay := maddr.RelayID(a); relay != "" {
-		d.relays.links.suspect(relay) // the dial would wait in vain on a dead connection to the relay
+
+	// The dial would wait in vain on a dead connection to its relay. Those that hold a reservation are probed anyway.
+	if h, relay := d.relays.host, maddr.RelayID(a); h != nil && relay != "" && !h.ConnManager().IsProtected(relay, reservationTag) {
+		liveness.Expect(h, relay)
 	}
 	return d.ConnectionGater.InterceptAddrDial(p, a)
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 const (
@@ -55,7 +56,7 @@ func (o *observer) refresh(n network.Network, relay peer.ID) <-chan struct{} {
 		o.seen = nil
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), sideDialTime)
+	ctx, cancel := context.WithTimeout(context.Background(), redial.AsideTime)
 	done := make(chan struct{})
 	o.began, o.done, o.cancel = time.Now(), done, cancel
 	go func() {
@@ -116,7 +117,7 @@ func (o *observer) close() {
 
 // observe opens a new connection to a peer, and returns the source address that the peer reports by identify.
 func observe(ctx context.Context, n network.Network, p peer.ID, at ma.Multiaddr) (ma.Multiaddr, error) {
-	side, err := sideDial(ctx, n, p, at)
+	side, err := redial.Aside(ctx, n, p, at)
 	if err != nil {
 		return nil, err
 	}

@@ -22,8 +22,7 @@ import (
 type Relays struct {
 	own        *ifaces
 	near       *neighbours
-	wake       chan struct{} // makes Watch look at the roster again
-	links      *linkChecker
+	wake       chan struct{}   // makes Watch look at the roster again
 	ports      *portmap.Mapper // nil unless the host was made with PortMapper
 	blackHoles []*swarm.BlackHoleSuccessCounter
 	stated     []ma.Multiaddr  // see Announce
@@ -45,7 +44,7 @@ type Relays struct {
 
 // NewRelays returns Relays that do nothing until Attach and Watch.
 func NewRelays() *Relays {
-	r := &Relays{own: &ifaces{list: net.InterfaceAddrs}, wake: make(chan struct{}, 1), links: newLinkChecker(), roster: make(roster)}
+	r := &Relays{own: &ifaces{list: net.InterfaceAddrs}, wake: make(chan struct{}, 1), roster: make(roster)}
 	r.near = &neighbours{local: r.Local, known: make(map[peer.ID]struct{})}
 	return r
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
 // Reasons for the lack of a relay reservation.
@@ -93,7 +94,7 @@ func reserve(ctx context.Context, h host.Host, e relay) (grant, error) {
 		return grant{}, netpath.Err(dial, err)
 	}
 
-	ctx, cancel = context.WithTimeout(ctx, max(reserveTime-time.Since(began), netpath.Of(h, e.ID).Timeout(pingTime)))
+	ctx, cancel = context.WithTimeout(ctx, max(reserveTime-time.Since(began), netpath.Of(h, e.ID).Timeout(silence.QuietTime)))
 	defer cancel()
 	conns := directConns(h.Network(), e.ID) // before the request: a later connection may be to a restarted relay
 	got, err := request(ctx, h, e.ID)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 )
 
 // reservationTag protects the connection to a relay from being trimmed.
@@ -42,7 +43,6 @@ func (r *Relays) Watch(ctx context.Context, h host.Host, announced bool) error {
 	}
 	defer r.punch.close()
 	tasks, ctx := errgroup.WithContext(ctx)
-	tasks.Go(func() error { r.links.run(ctx, r.host); return nil })
 	tasks.Go(func() error { return r.watchRelays(ctx) })
 	tasks.Go(func() error {
 		k := reserver{Relays: r, judge: Judge{Announced: announced, Stated: r.stated}, emittedVerdict: network.ReachabilityPublic}
@@ -94,23 +94,14 @@ func (k *reserver) run(ctx context.Context, bus event.Bus) (err error) {
 	defer k.host.Network().StopNotify(closed)
 
 	ctx, stop := context.WithCancel(ctx)
+	defer k.protect(nil)
 	defer k.tasks.Wait()
 	defer stop()
 
-	var pinged time.Time
 	for {
 		next, err := k.step(ctx)
 		if err != nil {
 			return err
-		}
-
-		// Have the connections to the reserved relays checked regularly, since one can die without being closed.
-		if len(k.protected) > 0 {
-			if time.Since(pinged) >= pingEvery {
-				pinged = time.Now()
-				k.links.suspect(k.protected...)
-			}
-			next = earliest(next, pinged.Add(pingEvery))
 		}
 
 		var due <-chan time.Time
@@ -192,15 +183,17 @@ func (k *reserver) ask(ctx context.Context, asked relay) {
 	})
 }
 
-// protect keeps the connections to these relays, and no others.
+// protect keeps the connections to these relays, and no others. It has them probed, since one can die without being closed.
 func (k *reserver) protect(reserved []peer.ID) {
 	for _, p := range k.protected {
 		if !slices.Contains(reserved, p) {
 			k.host.ConnManager().Unprotect(p, reservationTag)
+			liveness.Release(k.host, p)
 		}
 	}
 	for _, p := range reserved {
 		k.host.ConnManager().Protect(p, reservationTag)
+		liveness.Hold(k.host, p)
 	}
 	k.protected = reserved
 }

@@ -25,6 +25,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -215,15 +216,42 @@ func (c slowConn) freeze() {
 	}
 }
 
-// muxedConn is enough of a connection for an estimate.
+// muxedConn is enough of a connection to be judged.
 type muxedConn struct {
 	network.Conn
 	muxed network.MuxedConn
 }
 
-func (c muxedConn) As(target any) bool { return c.muxed.As(target) }
-func (muxedConn) RemotePeer() peer.ID  { return "far" }
-func (muxedConn) ID() string           { return "1" }
+func (c muxedConn) As(target any) bool          { return c.muxed.As(target) }
+func (c muxedConn) Close() error                { return c.muxed.Close() }
+func (c muxedConn) IsClosed() bool              { return c.muxed.IsClosed() }
+func (muxedConn) RemotePeer() peer.ID           { return "far" }
+func (muxedConn) RemoteMultiaddr() ma.Multiaddr { return ma.StringCast("/ip4/10.0.0.1/tcp/1") }
+func (muxedConn) ID() string                    { return "1" }
+func (muxedConn) Stat() network.ConnStats       { return network.ConnStats{} }
+func (muxedConn) GetStreams() []network.Stream  { return nil }
+
+// NewStream waits for ever, as behind a full queue.
+func (muxedConn) NewStream(ctx context.Context) (network.Stream, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// hostOfConn is a host with one connection.
+type hostOfConn struct {
+	host.Host
+	conn network.Conn
+}
+
+func (h hostOfConn) Network() network.Network { return networkOfConn{h.Host.Network(), h.conn} }
+
+type networkOfConn struct {
+	network.Network
+	conn network.Conn
+}
+
+func (n networkOfConn) Conns() []network.Conn              { return []network.Conn{n.conn} }
+func (n networkOfConn) ConnsToPeer(peer.ID) []network.Conn { return n.Conns() }
 
 func TestMuxerClosesTheDeadButNotTheSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -240,8 +268,9 @@ func TestMuxerClosesTheDeadButNotTheSlow(t *testing.T) {
 		s := must.Get(near.OpenStream(t.Context()))
 		go s.Write(make([]byte, 2<<20))
 		go io.Copy(io.Discard, must.Get(far.AcceptStream()))
-		near.keepAlive(func() netpath.Estimate { return netpath.OfConn(h, muxedConn{muxed: near}) })
-		if after := time.Since(end); after < 0 || after > pingPeriod+pongTime+time.Second {
+		go liveness.Watch(t.Context(), hostOfConn{h, muxedConn{muxed: near}})
+		<-near.session.CloseChan()
+		if after := time.Since(end); after < 0 || after > 41*time.Second {
 			t.Errorf("closed %v after the line's end", after)
 		}
 	})

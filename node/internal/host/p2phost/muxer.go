@@ -7,25 +7,19 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	libp2pyamux "github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	"github.com/libp2p/go-yamux/v5"
-	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
-const (
-	// writeTime is yamux's write timeout, of which a frame gets at least half. It is only for a peer that talks but does
-	// not read: a write returns when much of the kernel's buffer is free, which takes long on a slow line.
-	writeTime = 2 * time.Minute
-	// pingPeriod is how often yamux pings, and pongTime how long a peer may take to answer.
-	pingPeriod = 30 * time.Second
-	pongTime   = 10 * time.Second
-)
+// writeTime is yamux's write timeout, of which a frame gets at least half. It is only for a peer that talks but does
+// not read: a write returns when much of the kernel's buffer is free, which takes long on a slow line.
+const writeTime = 2 * time.Minute
 
-// muxer selects yamux, unless an earlier option has chosen a muxer. keepAlive replaces its keepalive, which closes a
+// muxer selects yamux, unless an earlier option has chosen a muxer. liveness.Watch replaces its keepalive, which closes a
 // working connection if the ping waits behind data.
 func muxer(c *libp2p.Config) error {
 	if c.Muxers != nil {
@@ -34,17 +28,8 @@ func muxer(c *libp2p.Config) error {
 	config := *libp2pyamux.DefaultTransport
 	config.EnableKeepAlive = false
 	config.ConnectionWriteTimeout = writeTime
-	config.MeasureRTTInterval = pingPeriod
-
-	watch := func(h host.Host) {
-		h.Network().Notify(&network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
-			var m *metered
-			if c.As(&m) {
-				go m.keepAlive(func() netpath.Estimate { return netpath.OfConn(h, c) })
-			}
-		}})
-	}
-	return c.Apply(libp2p.Muxer(libp2pyamux.ID, meteredMuxer{&config}), libp2p.WithFxOption(fx.Invoke(watch)))
+	config.MeasureRTTInterval = silence.PingPeriod
+	return c.Apply(libp2p.Muxer(libp2pyamux.ID, meteredMuxer{&config}))
 }
 
 type meteredMuxer struct{ network.Multiplexer }
@@ -85,15 +70,11 @@ type metered struct {
 }
 
 func (m *metered) As(target any) bool {
-	switch target := target.(type) {
-	case *netpath.Meter:
-		*target = m
-	case **metered:
-		*target = m
-	default:
-		return m.MuxedConn.As(target)
+	if meter, ok := target.(*netpath.Meter); ok {
+		*meter = m
+		return true
 	}
-	return true
+	return m.MuxedConn.As(target)
 }
 
 // RTT returns the least round trip so far, since one ping during an outage distorts yamux's mean for minutes.
@@ -105,26 +86,3 @@ func (m *metered) RTT() time.Duration {
 }
 
 func (m *metered) Heard() time.Time { return m.below.opened.Add(time.Duration(m.below.heard.Load())) }
-
-// keepAlive closes the session if a ping must have been sent, and then nothing moves. It ends with the session.
-func (m *metered) keepAlive(estimate func() netpath.Estimate) {
-	for m.lasts(pingPeriod - time.Since(m.Heard())) {
-		before := estimate()
-		if time.Since(m.Heard()) < pingPeriod {
-			continue
-		}
-		if m.lasts(before.Timeout(pongTime)) && !estimate().MovedSince(before) {
-			_ = m.Close() // the peer cannot be told
-			return
-		}
-	}
-}
-
-// lasts reports whether the session is still open after d.
-func (m *metered) lasts(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-m.session.CloseChan():
-	}
-	return !m.session.IsClosed()
-}

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/logs"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
@@ -121,7 +122,7 @@ func (s *Set) watch(ctx context.Context, m *member, out *outage) time.Duration {
 				s.o.Logger.Info("peering peer is connected again", logs.EventKey, "peering-back", "peer", m.ID)
 				out.logged = false
 			}
-			redial.Probe(ctx, s.o.Host, m.ID)
+			liveness.Expect(s.o.Host, m.ID)
 		}
 	}
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
@@ -110,7 +111,7 @@ func (s *Sender) keep(ctx context.Context, l *lease) {
 		if l.failures == 1 {
 			s.o.Logger.Warn("cannot renew web links at their host", "peer", l.host, "err", err)
 		}
-		redial.Probe(ctx, s.o.Host, l.host)
+		liveness.Check(ctx, s.o.Host, l.host)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/transfer/webupload"
@@ -29,7 +30,7 @@ const (
 func (s *Sender) OpenTunnel(ctx context.Context, key string, host peer.ID, addr string) (net.Conn, string, error) {
 	origin, err := s.Renew(ctx, host, addr)
 	if err != nil {
-		redial.Probe(ctx, s.o.Host, host) // the next attempt must not use a dead connection
+		liveness.Check(ctx, s.o.Host, host) // the next attempt must not use a dead connection
 		return nil, "", err
 	}
 	stream, err := s.o.Host.NewStream(ctx, host, tunnelProtocol)

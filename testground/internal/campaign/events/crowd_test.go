@@ -17,7 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/p2pnode/p2pnode/gossip"
-	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
@@ -42,7 +42,7 @@ func (s *subscriber) start() {
 	ctx, cancel := context.WithCancel(s.w.ctx)
 	var tasks sync.WaitGroup
 	tasks.Go(func() { must.Do(g.Run(ctx)) })
-	tasks.Go(func() { redial.Watch(ctx, h) })
+	tasks.Go(func() { liveness.Watch(ctx, h) })
 	tasks.Go(func() {
 		for errOf(messages.Next(ctx)) == nil {
 			s.heard.Add(1)

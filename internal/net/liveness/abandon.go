@@ -1,4 +1,4 @@
-package redial
+package liveness
 
 import (
 	"context"
@@ -7,7 +7,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/p2pnode/p2pnode/internal/net/connstream"
+	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
 const (
@@ -18,26 +20,27 @@ const (
 	abandonedKey = "p2pnode/abandoned"
 )
 
-// abandon closes a connection whose peer cannot be reached.
-func abandon(h host.Host, c network.Conn) {
+// CloseDead closes a connection that carries nothing any more. No other function does, so that the peer is always told
+// of it when it can be reached again.
+func CloseDead(h host.Host, c network.Conn) {
 	_ = h.Peerstore().Put(c.RemotePeer(), abandonedKey, true) // without it the peer's probe decides
 	_ = c.Close()
 }
 
 // followsAbandoned reports whether a connection is the first to its peer since one was abandoned. A relayed one does not
-// count, because retire must also start its hole punch again.
+// count, because the peer must also start its hole punch again.
 func followsAbandoned(h host.Host, fresh network.Conn) bool {
 	p := fresh.RemotePeer()
 	if marked, _ := h.Peerstore().Get(p, abandonedKey); marked != true {
 		return false
 	}
 	_ = h.Peerstore().Put(p, abandonedKey, false) // it has worked before
-	return !relayed(fresh) && len(h.Network().ConnsToPeer(p)) == 1
+	return !maddr.IsRelayed(fresh.RemoteMultiaddr()) && len(h.Network().ConnsToPeer(p)) == 1
 }
 
 // tellAbandoned does not wait for identify, so that it comes before the first request. Other programs refuse the stream.
 func tellAbandoned(ctx context.Context, h host.Host, fresh network.Conn) {
-	ctx, cancel := context.WithTimeout(ctx, netpath.OfConn(h, fresh).Timeout(probeTime))
+	ctx, cancel := netpath.WithTimeout(ctx, h, fresh.RemotePeer(), silence.QuietTime)
 	defer cancel()
 	s, err := connstream.Open(ctx, fresh, abandonedID)
 	if err != nil {
@@ -45,16 +48,4 @@ func tellAbandoned(ctx context.Context, h host.Host, fresh network.Conn) {
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
 	_ = s.Close() // it sends the protocol's name
-}
-
-// closeAbandoned handles abandonedID. It spares connections of about the same age, since both peers may have dialled.
-func closeAbandoned(h host.Host, s network.Stream) {
-	defer s.Close()
-	fresh := s.Conn()
-	margin := netpath.OfConn(h, fresh).Timeout(QuietTime)
-	for _, old := range h.Network().ConnsToPeer(fresh.RemotePeer()) {
-		if fresh.Stat().Opened.Sub(old.Stat().Opened) > margin {
-			_ = old.Close() // its other end is gone
-		}
-	}
 }
