@@ -108,15 +108,19 @@ func Origin(a ma.Multiaddr) string {
 		}
 	}
 
-	var u url.URL
+	var scheme, usualPort string
 	switch strings.Join(layers, "/") {
 	case "https", "tls/http":
-		u = url.URL{Scheme: "https", Host: net.JoinHostPort(host, cmp.Or(port, "443"))}
+		scheme, usualPort = "https", "443"
 	case "http":
-		u = url.URL{Scheme: "http", Host: net.JoinHostPort(host, cmp.Or(port, "80"))}
+		scheme, usualPort = "http", "80"
 	default:
 		return ""
 	}
+
+	// The usual port is omitted, since proxies compare the header Host as text (RFC 9110, 4.2.3).
+	authority := net.JoinHostPort(host, cmp.Or(port, usualPort))
+	u := url.URL{Scheme: scheme, Host: strings.TrimSuffix(authority, ":"+usualPort)}
 
 	// A host with characters such as "/" or "@" must not change the meaning of the URL.
 	if back, err := url.Parse(u.String()); err != nil || back.Hostname() != host {

@@ -27,6 +27,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -84,7 +85,8 @@ type Client struct {
 	toRouters *http.Client
 	toWeb     *http.Client
 	pools     []*http.Transport
-	servers   servers       // providers
+	servers   servers // providers
+	recorded  addrCache
 	downloads chan struct{} // a token for each
 	paused    atomic.Bool
 
@@ -107,6 +109,7 @@ func New(o Options) *Client {
 		o.Resolve = net.DefaultResolver.LookupNetIP
 	}
 	c := &Client{o: o, downloads: make(chan struct{}, downloadsMax)}
+	c.recorded, _ = lru.New[string, netip.Addr](serversMax) // it fails only without a size
 	direct := c.transport(o.Dial)
 	direct.Proxy = http.ProxyFromEnvironment
 	// A router's redirect could lead anywhere, so it counts as a failure.

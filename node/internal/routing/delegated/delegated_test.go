@@ -93,7 +93,7 @@ func newClient(t *testing.T, o Options, secure bool, h http.HandlerFunc) (*Clien
 }
 
 const (
-	provider = "http://10.0.0.1:80"
+	provider = "http://10.0.0.1"
 	public   = "93.184.216.34"
 	someID   = "12D3KooWDkNqEJNmreF3NYYFK1ws7Ra2fuW6cHBTu567SPV3LdYA"
 )
@@ -110,10 +110,11 @@ func hello() block.Block {
 func TestSplit(t *testing.T) {
 	c := New(lan())
 	for text, want := range map[string]string{
-		"/dns4/example.com/tcp/443/https":                        "https://example.com:443",
-		"/dns/example.com/https/p2p/" + someID:                   "https://example.com:443",
+		"/dns4/example.com/tcp/443/https":                        "https://example.com",
+		"/dns/example.com/https/p2p/" + someID:                   "https://example.com",
 		"/ip4/" + public + "/tcp/8443/tls/sni/example.com/http":  "https://example.com:8443",
-		"/ip6/2606:2800::1/tcp/443/tls/http":                     "https://[2606:2800::1]:443",
+		"/ip6/2606:2800::1/tcp/443/tls/http":                     "https://[2606:2800::1]",
+		"/ip4/10.0.0.1/tcp/443/http":                             "http://10.0.0.1:443",
 		"/ip4/10.0.0.1/tcp/80/http":                              provider,
 		"/ip4/10.0.1.1/tcp/443/https":                            "",
 		"/dns4/127.0.0.1/tcp/443/https":                          "",
@@ -163,16 +164,44 @@ func TestOnlyPermittedAddressesAreDialled(t *testing.T) {
 	}
 }
 
+func answer(status int, text string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { http.Error(w, text, status) }
+}
+
+func TestProviderWhoseServerNameDoesNotResolveIsDialledAtItsIP(t *testing.T) {
+	c, w := newClient(t, Options{}, true, func(w http.ResponseWriter, _ *http.Request) { w.Write(hello().RawData()) })
+	urls, _ := c.Split([]ma.Multiaddr{ma.StringCast("/ip4/" + public + "/tcp/443/tls/sni/example.com/http")})
+	if _, err := c.Fetch(t.Context(), urls[0], hello().Cid()); err != nil || !slices.Equal(w.dialed, []string{public + ":443"}) {
+		t.Errorf("error %v; dialled %q", err, w.dialed)
+	}
+}
+
+func TestRefusedCIDDoesNotBackARouterOff(t *testing.T) {
+	for _, status := range []int{http.StatusBadRequest, http.StatusUnprocessableEntity} {
+		u, _ := provideraddr.ParseRouter("http://router.example")
+		c, _ := newClient(t, Options{Routers: []*url.URL{u}}, false, answer(status, "no"))
+		r := c.Routers()[0]
+		for range r.FindProviders(t.Context(), hello().Cid()) {
+		}
+		if c.Stats().LookupsFailed != 1 || !r.server.backoffEnd().IsZero() {
+			t.Errorf("status %d: %+v, backed off until %v", status, c.Stats(), r.server.backoffEnd())
+		}
+	}
+}
+
 func TestBadProvidersAreBackedOff(t *testing.T) {
 	for name, x := range map[string]struct {
 		answer  http.HandlerFunc
 		backoff time.Duration
 	}{
-		"lacks it":    {http.NotFound, 0},
-		"fails":       {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(500) }, backoffMin},
-		"wrong bytes": {func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("hellO")) }, corruptBackoff},
-		"silent":      {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, backoffMin},
-		"busy":        {func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Retry-After", "90"); w.WriteHeader(429) }, 90 * time.Second},
+		"lacks it":           {http.NotFound, 0},
+		"refuses it":         {answer(403, ""), 0},
+		"refuses its CID":    {answer(400, "unknown hash"), 0},
+		"lacks it, with 500": {answer(500, "ipld: could not find node"), 0},
+		"fails":              {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(500) }, backoffMin},
+		"wrong bytes":        {func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("hellO")) }, corruptBackoff},
+		"silent":             {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, backoffMin},
+		"busy":               {func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Retry-After", "90"); w.WriteHeader(429) }, 90 * time.Second},
 		"endless": {func(w http.ResponseWriter, _ *http.Request) {
 			for err := error(nil); err == nil; _, err = w.Write(make([]byte, 64<<10)) {
 			}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	ma "github.com/multiformats/go-multiaddr"
@@ -37,7 +38,7 @@ func (c *Client) dialer(permits func(netip.Addr) bool) func(context.Context, str
 		ip, err := netip.ParseAddr(host)
 		ips := []netip.Addr{ip}
 		if err != nil {
-			if ips, err = c.o.Resolve(ctx, "ip", host); err != nil {
+			if ips, err = c.resolve(ctx, host); err != nil {
 				return nil, err
 			}
 		}
@@ -66,6 +67,30 @@ func (c *Client) dialer(permits func(netip.Addr) bool) func(context.Context, str
 	}
 }
 
+// addrCache holds the IP address that a provider's record has given beside its TLS server name.
+type addrCache interface {
+	Add(name string, ip netip.Addr) (evicted bool)
+	Get(name string) (netip.Addr, bool)
+}
+
+// resolve returns the addresses of a name. DNS comes before a record's word, with which a stranger could otherwise lead
+// the requests for any provider astray.
+func (c *Client) resolve(ctx context.Context, name string) ([]netip.Addr, error) {
+	ips, err := c.o.Resolve(ctx, "ip", name)
+	if ip, ok := c.recorded.Get(name); ok && err != nil {
+		return []netip.Addr{ip}, nil
+	}
+	return ips, err
+}
+
+func (c *Client) noteServerName(a ma.Multiaddr) {
+	ip, ipErr := netip.ParseAddr(a[0].Value())
+	name, nameErr := a.ValueForProtocol(ma.P_SNI)
+	if ipErr == nil && nameErr == nil {
+		c.recorded.Add(strings.ToLower(name), ip)
+	}
+}
+
 // bothFamiliesFirst moves the first address of the other IP version to the second place.
 func bothFamiliesFirst(ips []netip.Addr) []netip.Addr {
 	if i := slices.IndexFunc(ips, func(ip netip.Addr) bool { return ip.Unmap().Is4() != ips[0].Unmap().Is4() }); i > 1 {
@@ -84,6 +109,7 @@ func (c *Client) Split(addrs []ma.Multiaddr) (urls []string, rest []ma.Multiaddr
 			c.refused.Add(1)
 		case len(urls) < urlsMax && !slices.Contains(urls, u):
 			urls = append(urls, u)
+			c.noteServerName(a)
 		}
 	}
 	return urls, rest

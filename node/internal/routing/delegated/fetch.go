@@ -1,6 +1,7 @@
 package delegated
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -81,7 +83,7 @@ func checkRedirect(r *http.Request, via []*http.Request) error {
 }
 
 // Fetch returns a verified block from the provider at a URL that Split has returned. The error matches
-// block.ErrNotFound if the provider lacks the block. Any other failure backs the provider off, and has the method
+// block.ErrNotFound if the provider lacks or refuses the block. Any other failure backs the provider off, and has the method
 // RetryAt unless it is permanent. No error names a CID: the cause of a backoff is shown to other callers.
 func (c *Client) Fetch(ctx context.Context, url string, want cid.Cid) (block.Block, error) {
 	s := c.servers.of(url)
@@ -162,6 +164,7 @@ func (c *Client) fetchOnce(ctx context.Context, url string, want cid.Cid) (block
 	return b, err
 }
 
+// checkStatus returns block.ErrNotFound for each answer that concerns only the requested block, so that it starts no backoff.
 func checkStatus(r *http.Response) error {
 	switch r.StatusCode {
 	case http.StatusOK:
@@ -169,10 +172,23 @@ func checkStatus(r *http.Response) error {
 			return errCorrupt
 		}
 		return nil
-	case http.StatusNotFound, http.StatusGone, http.StatusUnavailableForLegalReasons:
+	case http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusGone, http.StatusUnprocessableEntity,
+		http.StatusUnavailableForLegalReasons:
+		return block.ErrNotFound
+	}
+	if saysNotFound(r.Body) {
 		return block.ErrNotFound
 	}
 	return statusOf(r)
+}
+
+// saysNotFound recognizes the texts with which providers report a missing block under another status, such as 500.
+// They are those that Kubo knows (boxo, bitswap/network/httpnet).
+func saysNotFound(body io.Reader) bool {
+	const textSizeMax = 64
+	text, _ := io.ReadAll(io.LimitReader(body, textSizeMax)) // without the text, the status counts
+	known := []string{"ipld: could not find node", "peer does not have", "getting pieces containing cid", "failed to load root node"}
+	return slices.ContainsFunc(known, func(start string) bool { return bytes.HasPrefix(text, []byte(start)) })
 }
 
 // pacedBody postpones a request's timeout for each byte that arrives.

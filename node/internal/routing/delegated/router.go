@@ -246,7 +246,8 @@ func (r *Router) do(ctx context.Context, method, path string, header http.Header
 	case code == http.StatusNotFound || code == http.StatusGone || code == http.StatusNotImplemented:
 		return routing.ErrNotFound
 	case code/100 == 2:
-	case code == http.StatusBadRequest || method == http.MethodPut: // an indexer takes no names, and still finds providers
+	case code == http.StatusBadRequest, code == http.StatusUnprocessableEntity,
+		method == http.MethodPut: // an indexer takes no names, and still finds providers
 		r.c.lookupsFailed.Add(1)
 		return statusOf(response)
 	default:
