@@ -46,7 +46,7 @@ func (d *DHT) deliver(ctx context.Context, p peer.ID, records []*pb.Message) (co
 
 // writeConfirmed writes records, and waits until the peer has read them.
 func writeConfirmed(s network.Stream, records []*pb.Message) error {
-	request := pb.NewMessage(pb.Message_GET_PROVIDERS, records[len(records)-1].Key, 0)
+	request := pb.NewMessage(pb.Message_FIND_NODE, records[len(records)-1].Key, 0) // a list of providers may have megabytes
 	_, err := roundTrip(s, records, request)
 	return err
 }

@@ -1,6 +1,7 @@
 package dht_test
 
 import (
+	"bytes"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multihash"
 
@@ -93,15 +95,39 @@ func TestHeadStart(t *testing.T) {
 
 func TestWalkConfirmsAProviderRecord(t *testing.T) {
 	inLab(t, func(t *testing.T, l *lab) {
-		servers, confirmations, stop := l.servers(12, pb.Message_GET_PROVIDERS)
+		const count = 12
+		c := cidOf(t, "one record")
+		var requests atomic.Int64
+		n := l.amongServers(count, func(network.Stream, *pb.Message) {}, func(request, _ *pb.Message) {
+			if bytes.Equal(request.Key, c.Hash()) {
+				requests.Add(1)
+			}
+		})
+
+		must.Succeed(t, n.Provide(t.Context(), c))
+		testbed.Await(t, deadline, "provide", func() bool { return n.Stats().ProvidesDone > 0 })
+		if got := requests.Load(); got != count {
+			t.Errorf("got %d requests, want the walk's %d", got, count)
+		}
+	})
+}
+
+// kad-dht answers GET_PROVIDERS with up to 4 MiB.
+func TestConfirmationAsksForNoProviders(t *testing.T) {
+	inLab(t, func(t *testing.T, l *lab) {
+		servers, requests, stop := l.servers(12, pb.Message_GET_PROVIDERS)
 		defer stop()
 		n := l.start(nil, dht.Options{Bootstrap: servers[:1]})
 		time.Sleep(5 * time.Second)
 
-		must.Succeed(t, n.Provide(t.Context(), cidOf(t, "one record")))
-		testbed.Await(t, deadline, "provide", func() bool { return n.Stats().ProvidesDone > 0 })
-		if got := confirmations.Load(); got != 0 {
-			t.Errorf("got %d requests besides the walk's, want none", got)
+		var cids []cid.Cid
+		for i := range 200 {
+			cids = append(cids, cidOf(t, fmt.Sprint(i)))
+		}
+		must.Succeed(t, n.Provide(t.Context(), cids...))
+		testbed.Await(t, deadline, "provides", func() bool { return int(n.Stats().ProvidesDone) >= len(cids) })
+		if got := requests.Load(); got != 0 {
+			t.Errorf("got %d requests for providers, want none", got)
 		}
 	})
 }
