@@ -166,20 +166,34 @@ func (a *announcer) hasDialled(p peer.ID) bool {
 
 // run announces in rounds while there are recent messages.
 func (a *announcer) run(ctx context.Context, out *batcher) {
-	var lastRound time.Time
+	var lastRound, lastForeign time.Time
+	foreign := make(rpcs) // the announcements that wait for foreignGap
 	for notify.Wait(ctx, a.wake) && backoff.Sleep(ctx, announceRound) {
 		now := time.Now()
-		announcements := a.round(lastRound, now)
+		announcements := make(rpcs)
+		isForeignDue := now.Sub(lastForeign) >= foreignGap
+		if isForeignDue {
+			announcements, foreign = foreign, make(rpcs)
+			a.round(lastRound, now, announcements, announcements)
+		} else {
+			a.round(lastRound, now, announcements, foreign)
+		}
+
 		if len(announcements) > 0 && a.pace.Wait(ctx) == nil {
 			out.sendControl(ctx, announcements)
+			if isForeignDue {
+				lastForeign = time.Now()
+			}
+		}
+		if len(foreign) > 0 {
+			notify.Send(a.wake)
 		}
 		lastRound = now
 	}
 }
 
-// round returns the announcements that have become due since the last round.
-func (a *announcer) round(lastRound, now time.Time) rpcs {
-	announcements := make(rpcs)
+// round adds the announcements that have become due since the last round: to foreign for other programs, else to own.
+func (a *announcer) round(lastRound, now time.Time, own, foreign rpcs) {
 	byTopic := a.takeDue(now)
 	for _, topic := range sorted(byTopic) {
 		all := byTopic[topic]
@@ -193,10 +207,13 @@ func (a *announcer) round(lastRound, now time.Time) rpcs {
 			if !member.asked.since.Before(lastRound) { // it may have missed others before it asked for one
 				candidates = all
 			}
+			announcements := own
+			if isForeign(a.host, member.id, topic) {
+				announcements = foreign
+			}
 			announcements.addIHave(member.id, topic, a.choose(member, candidates))
 		}
 	}
-	return announcements
 }
 
 // draw marks the members that hear of a round's messages without a sign of need.

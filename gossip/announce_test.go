@@ -84,6 +84,7 @@ func TestFloodFitsTheUplink(t *testing.T) {
 				proposed := make(rpcs)
 				for i := range 60 {
 					proposed[peer.ID(rune(i))] = rpc
+					must.Do(g.host.Peerstore().AddProtocols(peer.ID(rune(i)), nodeProtocol))
 				}
 				meshed := peer.ID(rune(7))
 				g.tracer.OnNewOutboundStream(meshed, pubsub.GossipSubID_v12)

@@ -33,20 +33,23 @@ func (g *Gossip) flood(proposed rpcs) rpcs {
 	size := proto.Size(message)
 	g.updateFloodBudget()
 
-	// The mesh gets the message at any price. Other members stand in while it is incomplete.
+	// The mesh gets the message at any price, and so do other programs (foreign.go). Other members stand in while it is incomplete.
 	rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 	eager, lazy := g.tracer.splitEager(message.GetTopic(), members)
 	required := max(len(eager), meshSize)
 	chosen := make(rpcs)
 	for i, p := range append(eager, lazy...) {
 		isAffordable := g.floodBudget.AllowN(time.Now(), size)
-		if !isAffordable && i >= required {
-			g.announcer.add(message, g.host.ID(), rare)
-			return chosen
+		if isAffordable || i < required || isForeign(g.host, p, message.GetTopic()) {
+			chosen[p] = rpc
 		}
-		chosen[p] = rpc
 	}
-	g.announcer.add(message, g.host.ID(), common) // pubsub may yet drop the copy of a slow member
+
+	spread := common // it is announced too: pubsub may yet drop the copy of a slow member
+	if len(chosen) < len(members) {
+		spread = rare
+	}
+	g.announcer.add(message, g.host.ID(), spread)
 	return chosen
 }
 

@@ -11,6 +11,8 @@
 //
 // Only this package imports go-libp2p-pubsub (gossipsub 1.1 and later). Its policy is fixed: messages are signed and
 // validated before forwarding, sizes and counts are bounded, and a peer score (score.go) keeps spammers out of the mesh.
+// A Validator's verdicts count only in their topic (shutout.go). Plain topics allow for Kubo and js-libp2p (foreign.go,
+// request.go).
 //
 // Invariant: [Subscription.Next] returns only messages that their author signed and the topic's [Validator] accepted.
 //
@@ -106,8 +108,7 @@ type Options struct {
 	// block or call this package. nil means 0.
 	Score func(peer.ID) float64
 	// OnFault is called for a peer that sends a message without a valid signature, or its own
-	// message that the Validator rejects. Forwarders of rejected messages are not reported: their
-	// Validator may differ. It must not block or call this package. It may be nil.
+	// message beyond DataSizeMax. A Validator's verdicts are not reported: see Reject. It must not block or call this package. It may be nil.
 	OnFault func(peer.ID, FaultKind)
 	// Store remembers each topic's members, to find them after a restart. Its batches must be
 	// atomic, and durable once committed and synced. nil means memory.
@@ -137,6 +138,7 @@ type Gossip struct {
 	discoverer *discoverer
 	streams    *streams
 	announcer  *announcer
+	shutouts   *shutouts
 
 	floodBudget *rate.Limiter // in bytes; only pubsub's goroutine uses it
 
@@ -186,6 +188,7 @@ func New(h host.Host, o Options) (*Gossip, error) {
 		discoverer: newDiscoverer(h, o, y),
 		streams:    newStreams(h, y),
 		announcer:  y.announcer,
+		shutouts:   newShutouts(),
 		started:    make(chan struct{}),
 		ended:      make(chan struct{}),
 		topics:     make(map[string]*Topic),
@@ -272,6 +275,7 @@ func (g *Gossip) startPubSub() error {
 	if g.spawn != nil {
 		g.spawn(func(ctx context.Context) { g.announcer.run(ctx, out) })
 		g.spawn(func(ctx context.Context) { g.announcer.runShortcuts(ctx, out) })
+		g.spawn(func(ctx context.Context) { g.tracer.requester.run(ctx, out) })
 	}
 	return nil
 }
@@ -331,13 +335,18 @@ func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
 
 // inspect sees each incoming RPC before pubsub does.
 func (g *Gossip) inspect(from peer.ID, rpc *pubsub.RPC) error {
+	g.shutouts.filter(from, rpc)
 	if len(rpc.GetControl().GetIwant()) > 0 {
 		g.tracer.noteRequest(from)
 	}
 	for _, announcement := range rpc.GetControl().GetIhave() {
 		g.announcer.addHolder(from, announcement)
 	}
-	return g.dropRestartEffects(from, rpc)
+	g.dropRestartEffects(from, rpc)
+	if rpc.Control != nil {
+		g.takePlainAnnouncements(from, rpc.Control)
+	}
+	return nil
 }
 
 // resetStreams resets pubsub's streams and refuses new ones. Their readers would otherwise live as long

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
@@ -19,6 +20,9 @@ func pairOf(t *testing.T, try func(t *testing.T, a, b *Gossip)) {
 	groupOf(t, 2, func(t *testing.T, all []*Gossip) { try(t, all[0], all[1]) })
 }
 
+// nodeProtocol stands for the protocols that a node speaks besides gossipsub.
+const nodeProtocol = ownPrefix + "test"
+
 // groupOf is pairOf for any number of peers.
 func groupOf(t *testing.T, size int, try func(t *testing.T, all []*Gossip)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -28,6 +32,7 @@ func groupOf(t *testing.T, size int, try func(t *testing.T, all []*Gossip)) {
 		for i := range size {
 			h := memoryHost(t, f, i)
 			defer h.Close()
+			h.SetStreamHandler(nodeProtocol, func(s network.Stream) { s.Reset() })
 			g, err := New(h, Options{})
 			if err != nil {
 				t.Fatal(err)

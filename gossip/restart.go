@@ -24,12 +24,12 @@ type pruneBackoff struct {
 
 // dropRestartEffects removes the parts of an incoming RPC that a restart of either side explains,
 // before pubsub can penalise them.
-func (g *Gossip) dropRestartEffects(from peer.ID, rpc *pubsub.RPC) error {
+func (g *Gossip) dropRestartEffects(from peer.ID, rpc *pubsub.RPC) {
 	self := string(g.host.ID())
 	rpc.Publish = slices.DeleteFunc(rpc.Publish, func(m *pb.Message) bool { return string(m.GetFrom()) == self })
 	c := rpc.Control
 	if c == nil {
-		return nil
+		return
 	}
 	for _, offer := range c.Ihave { // a message's ID begins with its author
 		offer.MessageIDs = slices.DeleteFunc(offer.MessageIDs, func(id string) bool { return strings.HasPrefix(id, self) })
@@ -40,7 +40,6 @@ func (g *Gossip) dropRestartEffects(from peer.ID, rpc *pubsub.RPC) error {
 		g.streams.repeatSoon(from)
 	}
 	g.tracer.noteBackoffs(from, c.Prune)
-	return nil
 }
 
 func (y *tracer) noteBackoffs(p peer.ID, prunes []*pb.ControlPrune) {

@@ -49,7 +49,7 @@ func (a *announcer) runShortcuts(ctx context.Context, out *batcher) {
 func (a *announcer) nearest(m recent) []peer.ID {
 	roundTrips := make(map[peer.ID]time.Duration)
 	for _, member := range a.tracer.audience(m.topic) {
-		if rtt := netpath.Of(a.host, member.id).MinRTT; rtt > 0 && member.needs(m) {
+		if rtt := netpath.Of(a.host, member.id).MinRTT; rtt > 0 && member.needs(m) && !isForeign(a.host, member.id, m.topic) {
 			roundTrips[member.id] = rtt
 		}
 	}

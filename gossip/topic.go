@@ -37,7 +37,8 @@ type Verdict int
 const (
 	// Accept delivers and forwards the message.
 	Accept Verdict = iota
-	// Reject drops it and lowers the forwarding peer's score.
+	// Reject drops it. After three within an hour, the forwarding peer is ignored in this topic for an hour. Its other
+	// topics and protocols are not affected.
 	Reject
 	// Ignore drops it without penalty: it may be valid but is stale or cannot be checked.
 	Ignore
@@ -186,8 +187,8 @@ func (t *Topic) attach() error {
 }
 
 // validateMessage is pubsub's validator. It checks the size first, which is cheap, and then asks the application.
-// pubsub has already verified the signature. Reject penalises the sender, which is fair only for a limit that all
-// peers share.
+// pubsub has already verified the signature. Its ValidationReject penalises the sender in all topics, which is fair
+// only for a limit that all peers share.
 func (t *Topic) validateMessage(ctx context.Context, _ peer.ID, m *pubsub.Message) pubsub.ValidationResult {
 	if len(m.Data) > DataSizeMax && !isPlain(t.wire) {
 		return pubsub.ValidationReject
@@ -195,7 +196,13 @@ func (t *Topic) validateMessage(ctx context.Context, _ peer.ID, m *pubsub.Messag
 	if own, ok := m.ValidatorData.(pubsub.ValidationResult); ok {
 		return own // see Publish
 	}
-	return t.verdict(ctx, m.GetFrom(), m.ReceivedFrom, m.Data)
+
+	verdict := t.verdict(ctx, m.GetFrom(), m.ReceivedFrom, m.Data)
+	if verdict == pubsub.ValidationReject {
+		t.gossip.shutouts.add(sender{t.wire, m.ReceivedFrom})
+		return pubsub.ValidationIgnore
+	}
+	return verdict
 }
 
 // verdict asks the topic's Validator.

@@ -26,6 +26,7 @@ type tracer struct {
 	prefix    string // of this network's topics; those of other networks are ignored
 	onFault   fault.Func
 	announcer *announcer
+	requester *requester
 
 	delivered, duplicate, rejected, undelivered, unsent atomic.Uint64
 
@@ -59,7 +60,7 @@ var (
 
 func newTracer(prefix string, onFault fault.Func) *tracer {
 	return &tracer{
-		prefix: prefix, onFault: onFault, news: make(chan struct{}, 1), backoffs: make(map[peer.ID]map[string]pruneBackoff),
+		prefix: prefix, onFault: onFault, requester: newRequester(), news: make(chan struct{}, 1), backoffs: make(map[peer.ID]map[string]pruneBackoff),
 		peers: make(map[peer.ID]peerState), own: make(map[string]struct{}), hello: make(chan struct{}), presence: newPresence(),
 	}
 }
@@ -173,6 +174,9 @@ func (y *tracer) Prune(p peer.ID, topic string) {
 	delete(y.peers[p].meshes, topic)
 }
 
+// ValidateMessage notes a message that pubsub has seen, and will not take again.
+func (y *tracer) ValidateMessage(m *pubsub.Message) { y.requester.addSeen(m.Message) }
+
 // DeliverMessage counts another peer's message, and passes it on.
 func (y *tracer) DeliverMessage(m *pubsub.Message) {
 	y.delivered.Add(1)
@@ -188,7 +192,7 @@ func (y *tracer) RejectMessage(m *pubsub.Message, reason string) {
 	switch reason {
 	case pubsub.RejectMissingSignature, pubsub.RejectInvalidSignature:
 		y.onFault(m.ReceivedFrom, fault.GossipInvalid)
-	case pubsub.RejectValidationFailed:
+	case pubsub.RejectValidationFailed: // it is too large
 		if m.GetFrom() == m.ReceivedFrom {
 			y.onFault(m.ReceivedFrom, fault.GossipInvalid)
 		}
@@ -219,7 +223,6 @@ func (y *tracer) UndeliverableMessage(*pubsub.Message) { y.undelivered.Add(1) }
 
 func (y *tracer) Join(string)                                          {}
 func (y *tracer) Leave(string)                                         {}
-func (y *tracer) ValidateMessage(*pubsub.Message)                      {}
 func (y *tracer) ThrottlePeer(peer.ID)                                 {}
 func (y *tracer) RecvRPC(*pubsub.RPC)                                  {}
 func (y *tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}

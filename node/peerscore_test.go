@@ -109,15 +109,18 @@ func TestGarbage(t *testing.T) {
 			}
 		},
 		"gossip": func(t *testing.T, n *node.Node, h host.Host) sending {
-			topic, err := n.Gossip().Join("news", func(context.Context, gossip.Message) gossip.Verdict { return gossip.Reject })
+			topic, err := n.Gossip().Join("news", nil)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if _, err := topic.Subscribe(); err != nil {
 				t.Fatal(err)
 			}
-			publish := announcer(t, h, "news")
-			return func(ctx context.Context, i byte) error { return publish(ctx, []byte{i}) }
+			// An RPC whose field 2 is a message with a topic, field 4, and without a signature.
+			unsigned := "\x16\x12\x14\x22\x12/p2pnode/test/news"
+			return func(ctx context.Context, _ byte) error {
+				return say(ctx, h, n.ID(), "/meshsub/1.1.0", []byte(unsigned))
+			}
 		},
 		"commits": func(t *testing.T, n *node.Node, h host.Host) sending {
 			d, err := docs(t, n).CreatePublic(t.Context(), "notes")

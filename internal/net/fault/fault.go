@@ -28,7 +28,7 @@ const (
 
 	DHTMalformed // a request or response that cannot be decoded
 
-	GossipInvalid // an invalid signature, or a message of the peer itself that the validator rejects
+	GossipInvalid // an invalid signature, or a message of the peer itself that exceeds the size limit
 
 	DocMalformed  // a message that breaks the protocol
 	DocForged     // an announced head with an invalid signature

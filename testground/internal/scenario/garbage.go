@@ -19,7 +19,7 @@ const (
 	garbageSlice   = "slice"   // a slice that lies off the grid
 	garbagePull    = "pull"    // a well-formed pull of a leaf that the victim's file does not have
 	garbageDHT     = "dht"     // a malformed request
-	garbageGossip  = "gossip"  // a message that the topic's validator rejects
+	garbageGossip  = "gossip"  // a message without a signature
 	garbageCommit  = "commit"  // a document's commit with a forged author
 )
 

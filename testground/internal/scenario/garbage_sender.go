@@ -10,10 +10,13 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	gpb "github.com/libp2p/go-libp2p-pubsub/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	mh "github.com/multiformats/go-multihash"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	nodegossip "github.com/p2pnode/p2pnode/gossip"
@@ -142,7 +145,11 @@ func (p *polluter) send(ctx context.Context, to peer.ID, number uint64) error {
 	case garbageDHT:
 		return p.write(ctx, to, p.host.dht, prefixed(junk))
 	case garbageGossip:
-		return p.joined.Publish(ctx, junk)
+		rpc, err := proto.Marshal(&gpb.RPC{Publish: []*gpb.Message{{Topic: new("/p2pnode/sim/" + p.topic), Data: junk}}})
+		if err != nil {
+			return err
+		}
+		return p.write(ctx, to, pubsub.GossipSubID_v11, prefixed(rpc))
 	case garbageCommit:
 		forged := docwire.Announcement{Commits: 2, Heads: []docwire.Head{{ID: commit.ID(append(junk, make([]byte, 12)...)), Author: p.author}}}
 		sealed, err := forged.Seal(p.doc, p.host.host.ID())
