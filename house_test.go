@@ -119,6 +119,9 @@ func crossesDocumentLayers(from, to string) bool {
 // testSupport may use any dependency, and no product code imports it.
 var testSupport = []string{"testground", "internal/testbed", "internal/transfer/transfertest"}
 
+// patches is the one package that may know how libp2p builds a host, and the type of its network.
+const patches = "node/internal/host/patch"
+
 // wrappers lists the folders through which a heavy dependency enters.
 var wrappers = map[string][]string{
 	"filippo.io/age":                      {"node/internal/access/attach/agefile"},
@@ -127,7 +130,8 @@ var wrappers = map[string][]string{
 	"github.com/ipfs/boxo":                {"gateway", "node/internal/routing/namesys", "kubo", "cmd/p2pnode/internal/daemon/routingapi"},
 	"github.com/dgraph-io/badger":         {"internal/blockstore/badgerdb", "internal/blockstore/index", "node/internal/store/repo"},
 	"github.com/cockroachdb/pebble":       {"node/internal/store/statedb", "internal/fsio/failstop", "internal/fsio/derived"},
-	"github.com/libp2p/go-libp2p$":        {"node/internal/host/p2phost", "node$"}, // libp2p.New, and the type of its options
+	"github.com/libp2p/go-libp2p$":        {"node/internal/host/p2phost", patches, "node$"}, // libp2p.New, and the type of its options
+	"go.uber.org/fx":                      {patches},
 	"github.com/libp2p/go-libp2p-kad-dht": {"dht"},
 	"github.com/libp2p/go-libp2p-pubsub":  {"gossip"},
 	"github.com/ipld/go-car":              {"internal/content/car"},
@@ -299,6 +303,9 @@ func checkCode(t *testing.T, path, pkg string, fset *token.FileSet, f *ast.File)
 			if n.Sel.Name == "Go" && slices.Contains(noGoroutines, pkg) && filepath.ToSlash(path) != verifiesInParallel {
 				t.Errorf("%s: a group starts a goroutine in a pure package", at(n))
 			}
+			if n.Sel.Name == "Swarm" && pkg != patches && !within(pkg, testSupport...) && isImport(f, n.X, swarmPackage) {
+				t.Errorf("%s: only %s may use libp2p's Swarm", at(n), patches)
+			}
 			if x, ok := n.X.(*ast.Ident); ok && slices.Contains(noClock, pkg) && x.Name == "time" &&
 				slices.Contains([]string{"Now", "Since", "After", "Sleep", "NewTimer", "NewTicker", "AfterFunc"}, n.Sel.Name) {
 				t.Errorf("%s: time.%s in a package without a clock", at(n), n.Sel.Name)
@@ -313,6 +320,20 @@ func checkCode(t *testing.T, path, pkg string, fset *token.FileSet, f *ast.File)
 			}
 		}
 		return true
+	})
+}
+
+const swarmPackage = "github.com/libp2p/go-libp2p/p2p/net/swarm"
+
+// isImport reports whether an expression is a file's name for an imported package.
+func isImport(f *ast.File, x ast.Expr, path string) bool {
+	name, ok := x.(*ast.Ident)
+	return ok && slices.ContainsFunc(f.Imports, func(im *ast.ImportSpec) bool {
+		local := filepath.Base(path)
+		if im.Name != nil {
+			local = im.Name.Name
+		}
+		return strings.Trim(im.Path.Value, `"`) == path && local == name.Name
 	})
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 	"github.com/p2pnode/p2pnode/node/internal/host/pause"
 	"github.com/p2pnode/p2pnode/node/internal/host/peering"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
@@ -232,7 +233,7 @@ func (n *Node) runNetwork(o Options) {
 	}
 	n.runRoutes(o)
 	n.background("paths", func(ctx context.Context) error { n.paths.Run(ctx); return nil })
-	n.background("identify", func(ctx context.Context) error { return p2phost.Reidentify(ctx, n.host) })
+	n.background("identify", func(ctx context.Context) error { return patch.Reidentify(ctx, n.host) })
 	n.background("liveness", func(ctx context.Context) error { liveness.Watch(ctx, n.host); return nil })
 	n.background("promises", func(ctx context.Context) error { n.reconcileProvided(ctx); return nil })
 	n.background("events", n.logEvents)

@@ -1,53 +1,18 @@
 package multipath
 
 import (
-	"sync"
-
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/transport"
+
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 )
 
-// laneListener also yields the lanes that this host has dialled. libp2p dials no peer that is connected, so a listener
-// is the only way for a further connection to enter a host.
-type laneListener struct {
-	transport.Listener
-	lanes    <-chan transport.CapableConn
-	accepted chan transport.CapableConn // closed after err is set
-	err      error
-	start    sync.Once
-}
-
+// withLanes has a listener also yield the lanes that this host has dialled.
 func (s *Service) withLanes(l transport.Listener) transport.Listener {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.listening = true
-	return &laneListener{Listener: l, lanes: s.dialled, accepted: make(chan transport.CapableConn)}
-}
-
-// Accept must be called until it fails, as a host does.
-func (l *laneListener) Accept() (transport.CapableConn, error) {
-	l.start.Do(func() { go l.acceptAll() })
-	select {
-	case c := <-l.lanes:
-		return c, nil
-	case c, ok := <-l.accepted:
-		if !ok {
-			return nil, l.err
-		}
-		return c, nil
-	}
-}
-
-func (l *laneListener) acceptAll() {
-	defer close(l.accepted)
-	for {
-		c, err := l.Listener.Accept()
-		if err != nil {
-			l.err = err
-			return
-		}
-		l.accepted <- c
-	}
+	return patch.AcceptAlso(l, s.dialled)
 }
 
 // dialledLane is a lane that this host has dialled.

@@ -29,12 +29,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/transport"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/net/connstats"
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 )
 
 const (
@@ -96,7 +96,7 @@ func (s *Service) InUse(h host.Host) bool {
 		return true
 	}
 	return slices.ContainsFunc(h.Network().ListenAddresses(), func(a ma.Multiaddr) bool {
-		t, ok := h.Network().(*swarm.Swarm).TransportForListening(a).(socketTransport)
+		t, ok := patch.Transport(h, a).(socketTransport)
 		return ok && t.OffersSockets()
 	})
 }

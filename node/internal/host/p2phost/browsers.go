@@ -4,26 +4,21 @@ import (
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 )
 
 // listenForBrowsers adds WebTransport and WebRTC-direct to each QUIC listener. They use its socket, so they open after
 // it, when its port is known.
 func listenForBrowsers(h host.Host) error {
-	s, ok := h.Network().(*swarm.Swarm)
-	if !ok {
-		return nil
-	}
-
-	for _, a := range browserAddrs(s.ListenAddresses()) {
-		if s.TransportForListening(a) == nil { // the caller has chosen the transports
+	for _, a := range browserAddrs(h.Network().ListenAddresses()) {
+		if patch.Transport(h, a) == nil { // the caller has chosen the transports
 			continue
 		}
-		if err := s.AddListenAddr(a); err != nil {
+		if err := patch.Listen(h, a); err != nil {
 			return listenError(a, err)
 		}
 	}

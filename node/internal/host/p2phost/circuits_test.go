@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 	"github.com/p2pnode/p2pnode/node/internal/host/proxyws"
 )
 
@@ -32,7 +33,7 @@ func loopbackHost(t *testing.T, options ...libp2p.Option) host.Host {
 }
 
 func circuitDialer(t *testing.T, options ...libp2p.Option) host.Host {
-	return loopbackHost(t, append(options, limitDials, dialling(proxyws.FromEnvironment(slog.Default())))...)
+	return loopbackHost(t, append(options, patch.LimitDials, dialling(proxyws.FromEnvironment(slog.Default())))...)
 }
 
 // behindRelays returns a peer with the address of a circuit through each of some new relays.

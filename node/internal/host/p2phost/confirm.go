@@ -15,6 +15,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 )
 
 // Rejection returns an error if a peer has closed the connection that h.Connect has just reported. A QUIC listener applies
@@ -26,7 +27,7 @@ func Rejection(ctx context.Context, h host.Host, p peer.ID) error {
 	if err == nil {
 		defer s.Reset()
 		if maddr.IsBrowser(s.Conn().RemoteMultiaddr()) { // these end their streams before the connection, so only an answer counts
-			_ = s.SetDeadline(time.Now().Add(netpath.Of(h, p).Timeout(dialTime))) // it fails only with the stream
+			_ = s.SetDeadline(time.Now().Add(netpath.Of(h, p).Timeout(patch.DialTime))) // it fails only with the stream
 			err = multistream.SelectProtoOrFail(protocol.ID(ping.ID), s)
 		}
 	}

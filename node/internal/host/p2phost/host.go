@@ -20,6 +20,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/net/handshake"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 	"github.com/p2pnode/p2pnode/node/internal/host/proxyws"
 )
 
@@ -52,8 +53,8 @@ func newHost(key crypto.PrivKey, o Options, own ...libp2p.Option) (host.Host, er
 	}
 
 	route := proxyws.FromEnvironment(o.Logger)
-	opts = append(opts, connections(o), identity(key), security, muxer, awaitNegotiation, smallPeerstore, limitDials)
-	untimed := tcp.WithConnectionTimeout(0) // see limitDials
+	opts = append(opts, connections(o), identity(key), security, muxer, patch.AwaitNegotiation, smallPeerstore, patch.LimitDials)
+	untimed := tcp.WithConnectionTimeout(0) // see patch.LimitDials
 	overTCP, overQUIC := libp2p.Transport(tcp.NewTCPTransport, untimed), libp2p.Transport(libp2pquic.NewTransport, handshake.QUIC())
 	if o.Multipath != nil {
 		overTCP, overQUIC = libp2p.Transport(o.Multipath.TCP(), untimed), libp2p.Transport(o.Multipath.QUIC(), handshake.QUIC())

@@ -31,10 +31,11 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 )
 
 func virtualHost(t *testing.T, options ...libp2p.Option) host.Host {
-	h := must.Get(libp2p.New(append(options, libp2p.DisableMetrics(), libp2p.DisableRelay(), limitDials)...))
+	h := must.Get(libp2p.New(append(options, libp2p.DisableMetrics(), libp2p.DisableRelay(), patch.LimitDials)...))
 	t.Cleanup(func() { h.Close() })
 	return h
 }
@@ -69,10 +70,10 @@ func TestDialsLastAsLongAsTheyPromise(t *testing.T) {
 		awaited, gone bool
 		want          time.Duration
 	}{
-		{"dead", []string{silent}, false, false, connectTime},
+		{"dead", []string{silent}, false, false, 5 * time.Second},
 		{"answering", []string{silent, slow}, false, false, 22 * time.Second},
 		{"awaited", []string{silent, "/ip4/127.0.0.1/tcp/2"}, true, false, redial.AwaitTime},
-		{"awaited but gone", []string{silent, refusing}, true, true, connectTime},
+		{"awaited but gone", []string{silent, refusing}, true, true, 5 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h := virtualHost(t, libp2p.NoListenAddrs, libp2p.Transport(func() scripted { return scripted{} }))
@@ -142,7 +143,7 @@ func TestIdentifyBehindAFullQueue(t *testing.T) {
 			return virtualHost(t, f.NIC(netip.MustParseAddr(ip), fabric.Line{}).Transport(), libp2p.ListenAddrStrings("/ip4/"+ip+"/tcp/1"))
 		}
 		a, b := at("10.0.0.1"), *host.InfoFromHost(at("10.0.0.2"))
-		go Reidentify(t.Context(), a)
+		go patch.Reidentify(t.Context(), a)
 
 		defer redial.Await(a, b)()
 		must.Succeed(t, redial.Dial(t.Context(), a, b))
@@ -162,7 +163,7 @@ func TestAStreamMayNameItsProtocolLate(t *testing.T) {
 		f := fabric.New(fabric.Options{})
 		t.Cleanup(func() { f.Close() })
 		at := func(ip string) host.Host {
-			return virtualHost(t, f.NIC(netip.MustParseAddr(ip), fabric.Line{}).Transport(), libp2p.ListenAddrStrings("/ip4/"+ip+"/tcp/1"), awaitNegotiation)
+			return virtualHost(t, f.NIC(netip.MustParseAddr(ip), fabric.Line{}).Transport(), libp2p.ListenAddrStrings("/ip4/"+ip+"/tcp/1"), patch.AwaitNegotiation)
 		}
 		a, b := at("10.0.0.1"), at("10.0.0.2")
 		var handled atomic.Bool
@@ -179,7 +180,7 @@ func TestAStreamMayNameItsProtocolLate(t *testing.T) {
 			t.Errorf("the stream is not handled: %v", err)
 		}
 
-		if _, err := io.ReadAll(nameless); err == nil || time.Since(began) > negotiationTime {
+		if _, err := io.ReadAll(nameless); err == nil || time.Since(began) > 2*time.Minute {
 			t.Errorf("a stream without a name ends after %v: %v", time.Since(began), err)
 		}
 	})
@@ -188,7 +189,7 @@ func TestAStreamMayNameItsProtocolLate(t *testing.T) {
 func TestAHostNeedNotSpeakIdentify(t *testing.T) {
 	h := virtualHost(t, libp2p.NoListenAddrs, libp2p.NoTransports)
 	h.RemoveStreamHandler(identify.IDPush)
-	must.Succeed(t, Reidentify(t.Context(), h))
+	must.Succeed(t, patch.Reidentify(t.Context(), h))
 }
 
 // slowConn reads 4 kB a second until its end, and then neither reads nor writes.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/p2pnode/p2pnode/internal/base/errno"
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 	"github.com/p2pnode/p2pnode/node/internal/host/proxyws"
 )
 
@@ -88,7 +88,7 @@ func listenAll(h host.Host, addrs []ma.Multiaddr, shareTCP bool) error {
 	}
 	var missing []error
 	for _, a := range addrs {
-		switch err := listenOn(h, a); {
+		switch err := patch.Listen(h, a); {
 		case err == nil:
 		case optional(a) && !errno.Is(err, errno.AddrInUse):
 			missing = append(missing, err)
@@ -100,14 +100,6 @@ func listenAll(h host.Host, addrs []ma.Multiaddr, shareTCP bool) error {
 		return fmt.Errorf("listen on %s: %w: %w", addrs, errNoAddress, missing[0])
 	}
 	return nil
-}
-
-// listenOn listens on one address. It keeps the cause of an error, which Network.Listen has only as text.
-func listenOn(h host.Host, a ma.Multiaddr) error {
-	if s, ok := h.Network().(*swarm.Swarm); ok {
-		return s.AddListenAddr(a)
-	}
-	return h.Network().Listen(a)
 }
 
 // listenError is the error of an address that cannot be listened on.
@@ -180,15 +172,7 @@ func rank(a ma.Multiaddr) int {
 
 // sharedAddr returns where a host will listen for a. ok is false unless it will share the port.
 func sharedAddr(h host.Host, a ma.Multiaddr) (network string, addr *net.TCPAddr, ok bool) {
-	s, ok := h.Network().(*swarm.Swarm)
-	if !ok {
-		return "", nil, false
-	}
-	outer, ok := s.TransportForListening(a).(*limited)
-	if !ok {
-		return "", nil, false
-	}
-	if t, ok := outer.Transport.(*tcp.TcpTransport); !ok || !t.UseReuseport() {
+	if t, ok := patch.Transport(h, a).(*tcp.TcpTransport); !ok || !t.UseReuseport() {
 		return "", nil, false
 	}
 	at, err := manet.ToNetAddr(a)

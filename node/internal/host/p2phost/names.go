@@ -2,13 +2,12 @@ package p2phost
 
 import (
 	"github.com/libp2p/go-libp2p"
-	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	madns "github.com/multiformats/go-multiaddr-dns"
-	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/node/internal/host/dialdns"
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 	"github.com/p2pnode/p2pnode/node/internal/host/proxyws"
 )
 
@@ -21,23 +20,7 @@ func resolving(route *proxyws.Route) libp2p.Option {
 		names := dialdns.New(c.MultiaddrResolver, route.HasProxy())
 		route.SetResolver(names)
 		c.MultiaddrResolver = names
-		c.ConnectionGater = dialHook{c.ConnectionGater, func(p peer.ID) { names.Prepare(c.Peerstore.PeerInfo(p)) }}
-		closeWithHost := func(life fx.Lifecycle) { life.Append(fx.StopHook(names.Close)) }
-		return c.Apply(libp2p.WithFxOption(fx.Invoke(closeWithHost)))
+		c.ConnectionGater = patch.BeforeDial(c.ConnectionGater, func(p peer.ID) { names.Prepare(c.Peerstore.PeerInfo(p)) })
+		return c.Apply(patch.OnClose(names.Close))
 	}
-}
-
-// dialHook reports the start of each dial. The gater is the only part of a host that libp2p tells of it.
-type dialHook struct {
-	connmgr.ConnectionGater
-	dialling func(peer.ID)
-}
-
-// InterceptPeerDial implements connmgr.ConnectionGater.
-func (h dialHook) InterceptPeerDial(p peer.ID) bool {
-	if !h.ConnectionGater.InterceptPeerDial(p) {
-		return false
-	}
-	h.dialling(p)
-	return true
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/autonatv2"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
-	"go.uber.org/fx"
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 )
 
 // reachabilityOptions returns the options that let other peers reach a host.
@@ -80,7 +80,7 @@ func throughNAT(relays *nat.Relays) libp2p.Option {
 				return ma.FilterAddrs(addrs, manet.IsPublicAddr)
 			})
 		}
-		return c.Apply(libp2p.EnableRelay(), libp2p.EnableAutoNATv2(), libp2p.WithFxOption(fx.Invoke(attach)))
+		return c.Apply(libp2p.EnableRelay(), libp2p.EnableAutoNATv2(), patch.OnMade(attach))
 	}
 }
 

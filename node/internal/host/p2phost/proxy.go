@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/p2pnode/p2pnode/node/internal/host/patch"
 	"github.com/p2pnode/p2pnode/node/internal/host/proxyws"
 )
 
@@ -27,8 +28,8 @@ func dialling(route *proxyws.Route) libp2p.Option {
 		// can fill all dial slots. So dial one circuit per relay, with a transport of our own.
 		usesRelays := c.Relay || !c.RelayCustom
 		if usesRelays && !c.EnableAutoRelay { // AutoRelay insists on libp2p's own transport
-			rank = oneCircuitPerRelay(rank)
-			if err := useCircuits(c); err != nil {
+			rank = patch.OneCircuitPerRelay(rank)
+			if err := patch.UseCircuits(c); err != nil {
 				return err
 			}
 		}

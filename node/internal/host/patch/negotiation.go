@@ -1,4 +1,4 @@
-package p2phost
+package patch
 
 import (
 	"sync/atomic"
@@ -12,12 +12,12 @@ import (
 )
 
 // negotiationTime is how long an inbound stream may take to name its protocol: as long as the exchange awaits an answer.
-// The keepalive's time is too short, since a connection lives on while later packets pile up behind a lost one.
+// The time of a probe is too short, since a connection lives on while later packets pile up behind a lost one.
 const negotiationTime = 2 * time.Minute
 
-// awaitNegotiation replaces the host's 10 s, which have no option, with negotiationTime. On a congested line of any
+// AwaitNegotiation replaces the host's 10 s, which have no option, with negotiationTime. On a congested line of any
 // transport the name can be that late, and a reset then loses data that the peer takes for sent.
-func awaitNegotiation(c *libp2p.Config) error {
+func AwaitNegotiation(c *libp2p.Config) error {
 	wrap := func(h host.Host) {
 		streams, ok := h.Network().(*swarm.Swarm)
 		if !ok {

@@ -1,4 +1,4 @@
-package p2phost
+package patch
 
 import (
 	"cmp"
@@ -22,14 +22,14 @@ import (
 )
 
 const (
-	// dialTime is how long an address may be silent. Lookups and fetches wait that long for each dead peer.
-	dialTime = 6 * time.Second
+	// DialTime is how long an address may be silent. Lookups and fetches wait that long for each dead peer.
+	DialTime = 6 * time.Second
 	// connectTime replaces it for a private address, and for the first packet of TCP.
 	connectTime = 5 * time.Second
 )
 
-// limitDials replaces libp2p's fixed timeouts for handshakes with redial.Limits. A dial timeout of the caller's stays.
-func limitDials(c *libp2p.Config) error {
+// LimitDials replaces libp2p's fixed timeouts for handshakes with redial.Limits. A dial timeout of the caller's stays.
+func LimitDials(c *libp2p.Config) error {
 	chosen := c.DialTimeout
 	c.DialTimeout = cmp.Or(chosen, redial.DialTimeMax)
 	c.SwarmOpts = append([]swarm.Option{swarm.WithDialTimeoutLocal(c.DialTimeout)}, c.SwarmOpts...)
@@ -80,7 +80,7 @@ type limited struct {
 // DialWithUpdates implements transport.DialUpdater.
 func (t *limited) DialWithUpdates(ctx context.Context, a ma.Multiaddr, p peer.ID, updates chan<- transport.DialUpdate) (transport.CapableConn, error) {
 	updater, reports := t.Transport.(transport.DialUpdater)
-	silence := dialTime
+	silence := DialTime
 	if manet.IsPrivateAddr(a) || (reports && maddr.IsPlainTCP(a)) {
 		silence = connectTime
 	}
@@ -144,11 +144,6 @@ func (t *limited) AddCertHashes(a ma.Multiaddr) (ma.Multiaddr, bool) {
 		return inner.AddCertHashes(a)
 	}
 	return a, false
-}
-
-func (t *limited) OffersSockets() bool {
-	inner, ok := t.Transport.(interface{ OffersSockets() bool })
-	return ok && inner.OffersSockets()
 }
 
 func (t *limited) Close() error {

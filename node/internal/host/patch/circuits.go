@@ -1,4 +1,4 @@
-package p2phost
+package patch
 
 import (
 	"context"
@@ -34,8 +34,8 @@ type circuits struct {
 	limits         *redial.Limits
 }
 
-// useCircuits replaces libp2p's relay transport.
-func useCircuits(c *libp2p.Config) error {
+// UseCircuits replaces libp2p's relay transport.
+func UseCircuits(c *libp2p.Config) error {
 	return c.Apply(libp2p.DisableRelay(), libp2p.WithFxOption(fx.Invoke(addCircuits)))
 }
 
@@ -72,12 +72,12 @@ func (t circuits) Dial(ctx context.Context, a ma.Multiaddr, p peer.ID) (transpor
 
 	// The dial of the relay has its own limits. A peer behind a relay that was slow to answer gets the time of that path.
 	began := time.Now()
-	reaching, cancel := redial.Within(ctx, t.host, relay, dialTime)
+	reaching, cancel := redial.Within(ctx, t.host, relay, DialTime)
 	defer cancel()
 	if _, err := t.host.Network().DialPeer(reaching, relay); err != nil {
 		return nil, fmt.Errorf("dial relay %s: %w", relay, netpath.Err(reaching, err))
 	}
-	silence := max(dialTime-time.Since(began), netpath.Of(t.host, relay).Timeout(dialTime/2))
+	silence := max(DialTime-time.Since(began), netpath.Of(t.host, relay).Timeout(DialTime/2))
 
 	return t.limits.Dial(ctx, a, p, silence, func(ctx context.Context, answered func()) (transport.CapableConn, error) {
 		dialer, err := client.New(t.host, answeredCircuit{t.upgrader, answered}) // it is never started, and so needs no Close
@@ -151,9 +151,9 @@ func protectedBy(c network.Conn) []peer.ID {
 	return []peer.ID{relay}
 }
 
-// oneCircuitPerRelay has a ranker drop the further circuits through each relay. libp2p dials eight addresses of a peer
+// OneCircuitPerRelay has a ranker drop the further circuits through each relay. libp2p dials eight addresses of a peer
 // at a time, and those of one dead relay would take all places.
-func oneCircuitPerRelay(rank network.DialRanker) network.DialRanker {
+func OneCircuitPerRelay(rank network.DialRanker) network.DialRanker {
 	return func(addrs []ma.Multiaddr) []network.AddrDelay {
 		seen := make(map[peer.ID]bool)
 		var kept []ma.Multiaddr
