@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -22,8 +23,11 @@ const (
 	watchInterval = 500 * time.Millisecond
 	// addrTime is how long the addresses of a lost source are kept after each dial.
 	addrTime = 10 * time.Minute
-	// peersMax is how many providers one search dials, and how many banned sources a fetch remembers.
+	// peersMax is how many providers one search dials.
 	peersMax = 16
+	// dialsMax is how many of a fetch's sources, the largest first, are redialled at a time. All others share as many
+	// dials, so that the smallest is tried too, and delays none of those.
+	dialsMax = 8
 	// SearchTime is how long one search for a lost source may take.
 	SearchTime = 10 * time.Second
 )
@@ -68,8 +72,13 @@ func (w *Wait) reconnect(ctx context.Context, sources []peer.AddrInfo, last exch
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	defer cancel()
-	for _, p := range sources {
-		tasks.Go(func() { w.keepConnected(ctx, p) })
+	largest, others := semaphore.NewWeighted(dialsMax), semaphore.NewWeighted(dialsMax)
+	for i, p := range sources {
+		dials := largest
+		if i >= dialsMax {
+			dials = others
+		}
+		tasks.Go(func() { w.keepConnected(ctx, p, dials) })
 	}
 	tasks.Go(func() {
 		for pause := watchInterval; backoff.Sleep(ctx, pause); pause = w.searchPause() {
@@ -106,7 +115,7 @@ func (w *Wait) lacksSource(sources []peer.AddrInfo, progress exchange.Progress) 
 }
 
 // keepConnected probes a source, redials it and proves the session's ticket again, until ctx ends.
-func (w *Wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
+func (w *Wait) keepConnected(ctx context.Context, p peer.AddrInfo, dials *semaphore.Weighted) {
 	host := w.o.Host
 	var path netpath.Estimate // when it was last connected
 	for ready := true; ctx.Err() == nil; backoff.Sleep(ctx, redial.Pause) {
@@ -120,7 +129,7 @@ func (w *Wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 			if w.paused() {
 				continue
 			}
-			if err := w.dial(ctx, p, path); dialerr.Of(err) == dialerr.Banned && !w.paused() {
+			if err := w.dial(ctx, p, path, dials); dialerr.Of(err) == dialerr.Banned && !w.paused() {
 				w.ban(p.ID)
 				return
 			} else if err != nil {
@@ -140,7 +149,12 @@ func (w *Wait) keepConnected(ctx context.Context, p peer.AddrInfo) {
 
 // dial makes one attempt to connect to a source. A first contact that has been answered and has failed shows a congested
 // line, on which a new handshake is no faster than an old one.
-func (w *Wait) dial(ctx context.Context, p peer.AddrInfo, path netpath.Estimate) error {
+func (w *Wait) dial(ctx context.Context, p peer.AddrInfo, path netpath.Estimate, dials *semaphore.Weighted) error {
+	if err := dials.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer dials.Release(1)
+
 	if w.answered.Load() && !w.begun.Load() {
 		defer redial.Await(w.o.Host, p)()
 	}
@@ -151,7 +165,7 @@ func (w *Wait) paused() bool { return w.o.Paused != nil && w.o.Paused() }
 
 func (w *Wait) ban(p peer.ID) {
 	w.mu.Lock()
-	if !slices.Contains(w.banned, p) && len(w.banned) < peersMax {
+	if !slices.Contains(w.banned, p) {
 		w.banned = append(w.banned, p)
 	}
 	w.mu.Unlock()

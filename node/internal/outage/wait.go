@@ -41,8 +41,6 @@ const (
 	slowContactTime = 3 * time.Minute
 	// usualContactTime is how long a first contact may take before the user is told: QUIC's head start, and TCP's handshake.
 	usualContactTime = 3 * time.Second
-	// awaitedMax is how many of a fetch's sources, the largest first, are waited for besides the ticket's issuer.
-	awaitedMax = 8
 	// The pause between two searches is the time waited divided by searchShare, within these bounds.
 	searchPauseMin = 2 * time.Second
 	searchPauseMax = 30 * time.Second
@@ -72,7 +70,7 @@ type Wait struct {
 	changed      chan struct{} // closed when parked calls should ask again
 	since        time.Time     // when the waiting began; zero once a block has arrived
 	lastProgress time.Time     // when the fetch was last seen to move
-	banned       []peer.ID     // sources that are not waited for
+	banned       []peer.ID     // those of the sources that are not waited for
 }
 
 // New returns the Wait of a fetch. It runs nothing before the first block is asked for.
@@ -316,7 +314,7 @@ func (w *Wait) sources(p exchange.Progress) (list []peer.AddrInfo) {
 	if connected && time.Since(w.created) >= usualContactTime {
 		w.answered.Store(true)
 	}
-	for _, s := range p.Sources[:min(len(p.Sources), awaitedMax)] {
+	for _, s := range p.Sources {
 		if s.Bytes > 0 && s.Peer != issuer.ID {
 			list = append(list, peer.AddrInfo{ID: s.Peer})
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	"github.com/quic-go/quic-go"
 
@@ -51,5 +52,21 @@ func TestIssuerThatGaveUpAHandshakeIsTriedAgain(t *testing.T) {
 		if got := w.seeksFirstContact(missing); got != want {
 			t.Errorf("%v: tried again: got %t, want %t", cause, got, want)
 		}
+	}
+}
+
+// The smallest source may be the only one that has the rest.
+func TestEverySourceIsAwaitedUnlessBanned(t *testing.T) {
+	const count, banned = 50, 30
+	w := New(Options{}).New(Fetch{})
+	var progress exchange.Progress
+	for i := range count {
+		progress.Sources = append(progress.Sources, exchange.Source{Peer: peer.ID(fmt.Sprint(i)), Bytes: 1})
+	}
+	for _, s := range progress.Sources[:banned] {
+		w.ban(s.Peer)
+	}
+	if got := len(w.sources(progress)); got != count-banned {
+		t.Errorf("%d sources are awaited, want %d", got, count-banned)
 	}
 }

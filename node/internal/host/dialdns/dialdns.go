@@ -58,9 +58,10 @@ type lookup struct {
 	done   chan struct{}
 
 	// Resolver.mu guards the following.
-	dial  *dial          // the latest that needs the name
-	addrs []ma.Multiaddr // until done, the answer of the previous lookup
-	err   error
+	dial    *dial          // the latest that needs the name
+	waiters int            // dials that have got it from prepared, and not yet from await
+	addrs   []ma.Multiaddr // until done, the answer of the previous lookup
+	err     error
 }
 
 type dial struct {
@@ -121,22 +122,29 @@ func (r *Resolver) start(n name, query ma.Multiaddr, d *dial) {
 	l := &lookup{began: time.Now(), cancel: cancel, done: make(chan struct{}), dial: d, err: errSlow}
 	if previous != nil {
 		l.addrs = previous.addrs
-	} else if len(r.lookups) == lookupsMax {
-		r.dropOldest()
+	} else if len(r.lookups) == lookupsMax && !r.dropOldest() {
+		cancel()
+		return // the dial looks the name up itself
 	}
 	r.lookups[n] = l
 	go r.run(ctx, l, n.peer, query)
 }
 
-func (r *Resolver) dropOldest() {
+// dropOldest forgets the oldest lookup that no dial waits for, and reports whether there was one.
+func (r *Resolver) dropOldest() bool {
 	var oldest name
 	for n, l := range r.lookups {
-		if oldest == (name{}) || l.began.Before(r.lookups[oldest].began) {
+		isOlder := oldest == (name{}) || l.began.Before(r.lookups[oldest].began)
+		if isOlder && l.waiters == 0 {
 			oldest = n
 		}
 	}
+	if oldest == (name{}) {
+		return false
+	}
 	r.lookups[oldest].cancel()
 	delete(r.lookups, oldest)
+	return true
 }
 
 func (r *Resolver) run(ctx context.Context, l *lookup, p peer.ID, query ma.Multiaddr) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -92,5 +93,25 @@ func TestDeadNamesAreLimited(t *testing.T) {
 		if got != "1s [/ip4/192.0.2.1]" || len(r.lookups) != lookupsMax {
 			t.Errorf("a live name gives %s, beside %d lookups", got, len(r.lookups))
 		}
+	})
+}
+
+func TestManyNamesEndNoAwaitedLookup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := New(slowDNS{}, false)
+		defer r.Close()
+		var dials sync.WaitGroup
+		for i := range 2 * lookupsMax {
+			dials.Go(func() {
+				if got := resolve(t.Context(), r, fmt.Sprintf("/dns4/%dms", 1000+i)); !strings.Contains(got, "192.0.2.1") {
+					t.Errorf("dial %d gets %s", i, got)
+				}
+			})
+			synctest.Wait()
+		}
+		if len(r.lookups) > lookupsMax {
+			t.Errorf("%d lookups are remembered", len(r.lookups))
+		}
+		dials.Wait()
 	})
 }

@@ -31,7 +31,7 @@ func (r *Resolver) ResolveDNSComponent(ctx context.Context, a ma.Multiaddr, limi
 	return addrs, err
 }
 
-// prepared returns the recent lookup of a name, or nil.
+// prepared returns the recent lookup of a name, or nil. The caller must await it.
 func (r *Resolver) prepared(n name) *lookup {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -39,6 +39,7 @@ func (r *Resolver) prepared(n name) *lookup {
 	if l == nil || time.Since(l.began) > 2*lookupTime { // a dial may join a lookup at its very end
 		return nil
 	}
+	l.waiters++
 	return l
 }
 
@@ -63,6 +64,7 @@ func (r *Resolver) await(ctx context.Context, l *lookup, limit int) ([]ma.Multia
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	l.waiters--
 	if len(l.addrs) == 0 {
 		return nil, l.err
 	}

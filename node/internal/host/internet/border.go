@@ -19,12 +19,8 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 )
 
-const (
-	// rememberedMax is how many insiders and how many outsiders are remembered, besides those that are connected.
-	rememberedMax = 4096
-	// admissionsMax is how many admitted peers wait to be announced. Others are noticed at their next connection.
-	admissionsMax = 64
-)
+// rememberedMax is how many insiders and how many outsiders are remembered, besides those that are connected.
+const rememberedMax = 4096
 
 // Border tells the peers of the node's network from outsiders. A network's name is no secret, so the way by which a
 // peer was met counts before its claim to be a member:
@@ -35,20 +31,21 @@ const (
 //
 // The border is open while the public side runs. Its methods are safe for concurrent use and return at once.
 type Border struct {
-	host     host.Host // nil until Attach
-	member   protocol.ID
-	changed  func(...peer.ID)
-	admitted chan peer.ID
+	host    host.Host // nil until Attach
+	member  protocol.ID
+	changed func(...peer.ID)
+	wake    chan struct{} // of announce
 
 	mu        sync.RWMutex // guards the following fields
 	open      bool
 	insiders  map[peer.ID]struct{}
 	outsiders map[peer.ID]struct{}
+	admitted  []peer.ID // connected peers that are yet to be announced
 }
 
 // NewBorder returns a closed border. It comes before the host, whose gater it is part of.
 func NewBorder() *Border {
-	return &Border{admitted: make(chan peer.ID, admissionsMax), insiders: make(map[peer.ID]struct{}), outsiders: make(map[peer.ID]struct{})}
+	return &Border{wake: make(chan struct{}, 1), insiders: make(map[peer.ID]struct{}), outsiders: make(map[peer.ID]struct{})}
 }
 
 // Attach watches the connections of a host until detach is called. changed is called with the peers for which
@@ -99,10 +96,10 @@ func (b *Border) Admit(p peer.ID) {
 	b.remember(b.insiders, p)
 	if was {
 		b.changed(p)
-		select {
-		case b.admitted <- p:
-		default:
-		}
+	}
+	if was && b.isConnected(p) { // else identify announces it
+		b.admitted = append(b.admitted, p)
+		notify.Send(b.wake)
 	}
 }
 
@@ -213,9 +210,16 @@ func (b *Border) announce(ctx context.Context) {
 		return // the host is closed
 	}
 	defer updates.Close()
-	for p := range notify.Each(ctx, b.admitted) {
-		if spoken, err := b.host.Peerstore().GetProtocols(p); err == nil && b.isConnected(p) {
-			_ = updates.Emit(event.EvtPeerProtocolsUpdated{Peer: p, Added: spoken}) // it fails only once closed
+	for range notify.Each(ctx, b.wake) {
+		b.mu.Lock()
+		admitted := b.admitted
+		b.admitted = nil
+		b.mu.Unlock()
+
+		for _, p := range admitted {
+			if spoken, err := b.host.Peerstore().GetProtocols(p); err == nil && b.isConnected(p) {
+				_ = updates.Emit(event.EvtPeerProtocolsUpdated{Peer: p, Added: spoken}) // it fails only once closed
+			}
 		}
 	}
 }

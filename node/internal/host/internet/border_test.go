@@ -7,10 +7,13 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	"github.com/libp2p/go-libp2p/p2p/net/conngater"
+	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	circuit "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
@@ -148,4 +151,30 @@ func TestClosedBorderDialsNoOutsider(t *testing.T) {
 		t.Errorf("dial to an outsider: got %v", err)
 	}
 	must.Succeed(t, b.Inside(h).Connect(t.Context(), infoOf(p)))
+}
+
+func TestEveryAdmittedPeerIsAnnounced(t *testing.T) {
+	const count = 100
+	hosts := must.Get(mocknet.WithNPeers(1 + count))
+	defer hosts.Close()
+	h, b := hosts.Hosts()[0], NewBorder()
+	b.Attach(h, home, func(...peer.ID) {})
+	b.setOpen(true)
+	updates := must.Get(h.EventBus().Subscribe(new(event.EvtPeerProtocolsUpdated), eventbus.BufSize(10*count)))
+	defer updates.Close()
+
+	for _, other := range hosts.Hosts()[1:] {
+		must.Get(hosts.LinkPeers(h.ID(), other.ID()))
+		must.Get(hosts.ConnectPeers(h.ID(), other.ID()))
+		b.Admit(other.ID())
+	}
+	go b.Run(t.Context())
+
+	announced := make(map[peer.ID]bool)
+	testbed.Await(t, 10*time.Second, "all announcements", func() bool {
+		for len(updates.Out()) > 0 {
+			announced[(<-updates.Out()).(event.EvtPeerProtocolsUpdated).Peer] = true
+		}
+		return len(announced) == count
+	})
 }

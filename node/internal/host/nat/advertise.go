@@ -43,21 +43,20 @@ type neighbours struct {
 
 	mu    sync.Mutex
 	own   []ma.Multiaddr
-	known map[peer.ID]struct{}
+	known recent
 }
 
 func (n *neighbours) has(p peer.ID) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	_, ok := n.known[p]
-	return ok
+	return n.known.use(p)
 }
 
 // FilterLocal implements holepunch.AddrFilter.
 func (n *neighbours) FilterLocal(p peer.ID, own []ma.Multiaddr) []ma.Multiaddr {
 	n.mu.Lock()
 	n.own = own
-	_, near := n.known[p]
+	near := n.known.use(p)
 	n.mu.Unlock()
 	if !near {
 		return own
@@ -74,10 +73,7 @@ func (n *neighbours) FilterRemote(p peer.ID, theirs []ma.Multiaddr) []ma.Multiad
 	if !shareIP(n.own, public) {
 		return public
 	}
-	if len(n.known) >= neighboursMax {
-		clear(n.known)
-	}
-	n.known[p] = struct{}{}
+	n.known.add(p, neighboursMax)
 	return theirs
 }
 

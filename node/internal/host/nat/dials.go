@@ -81,15 +81,13 @@ const namedMax = 1024
 func (r *Relays) Name(p peer.ID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !slices.Contains(r.named, p) {
-		r.named = append(r.named[max(0, len(r.named)+1-namedMax):], p)
-	}
+	r.named.add(p, namedMax)
 }
 
 // trusts reports whether the foreign private addresses of a peer are worth a dial.
 func (r *Relays) trusts(p peer.ID) bool {
 	r.mu.Lock()
-	named, verdict := slices.Contains(r.named, p), r.verdict
+	named, verdict := r.named.use(p), r.verdict
 	r.mu.Unlock()
 	onlyLAN := verdict == network.ReachabilityUnknown && r.own.private() && !r.own.public()
 	return named || onlyLAN || r.near.has(p)

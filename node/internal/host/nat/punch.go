@@ -41,11 +41,11 @@ type puncher struct {
 	service   *holepunch.Service
 
 	mu     sync.Mutex
-	failed map[peer.ID]struct{}
+	failed recent
 }
 
 func newPuncher(h Host, public func() []ma.Multiaddr, near *neighbours, hidden addrfilter.List) *puncher {
-	p := &puncher{neighbours: near, host: h, public: public, hidden: hidden, failed: make(map[peer.ID]struct{})}
+	p := &puncher{neighbours: near, host: h, public: public, hidden: hidden}
 	p.observers = []*observer{{isOwn: maddr.IsPlainQUIC}, {isOwn: maddr.IsPlainTCP}}
 	p.watch = &network.NotifyBundle{ConnectedF: p.connected}
 	return p
@@ -80,7 +80,7 @@ func (p *puncher) connected(n network.Network, c network.Conn) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.failed, c.RemotePeer())
+	p.failed.remove(c.RemotePeer())
 }
 
 // FilterLocal implements holepunch.AddrFilter.
@@ -124,10 +124,7 @@ func (p *puncher) Trace(e *holepunch.Event) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.failed) >= failedMax {
-		clear(p.failed)
-	}
-	p.failed[e.Remote] = struct{}{}
+	p.failed.add(e.Remote, failedMax)
 }
 
 // PunchFailed reports whether a hole punch with a peer has failed, and no direct connection has followed.
@@ -138,8 +135,7 @@ func (r *Relays) PunchFailed(p peer.ID) bool {
 	}
 	r.punch.mu.Lock()
 	defer r.punch.mu.Unlock()
-	_, failed := r.punch.failed[p]
-	return failed
+	return r.punch.failed.use(p)
 }
 
 // quickDialHost is the host of the hole punching service. Before a punch the service dials the peer's advertised

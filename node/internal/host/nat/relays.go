@@ -35,7 +35,7 @@ type Relays struct {
 	mu       sync.Mutex
 	local    []ma.Multiaddr // see Local
 	verdict  network.Reachability
-	named    []peer.ID // see Name; the oldest first
+	named    recent // see Name
 	roster   roster
 	sources  []*source
 	circuits []ma.Multiaddr // through the advertised relays
@@ -45,7 +45,7 @@ type Relays struct {
 // NewRelays returns Relays that do nothing until Attach and Watch.
 func NewRelays() *Relays {
 	r := &Relays{own: &ifaces{list: net.InterfaceAddrs}, wake: make(chan struct{}, 1), roster: make(roster)}
-	r.near = &neighbours{local: r.Local, known: make(map[peer.ID]struct{})}
+	r.near = &neighbours{local: r.Local}
 	return r
 }
 

@@ -3,9 +3,11 @@ package p2phost
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -140,17 +142,27 @@ func TestIdentifyBehindAFullQueue(t *testing.T) {
 		f := fabric.New(fabric.Options{Congestion: true, Latency: func(_, _ netip.Addr) time.Duration { return 3 * time.Second }})
 		t.Cleanup(func() { f.Close() })
 		at := func(ip string) host.Host {
-			return virtualHost(t, f.NIC(netip.MustParseAddr(ip), fabric.Line{}).Transport(), libp2p.ListenAddrStrings("/ip4/"+ip+"/tcp/1"))
+			return virtualHost(t, f.NIC(netip.MustParseAddr(ip), fabric.Line{}).Transport(), libp2p.ListenAddrStrings("/ip4/"+ip+"/tcp/1"),
+				libp2p.ResourceManager(&network.NullResourceManager{}))
 		}
-		a, b := at("10.0.0.1"), *host.InfoFromHost(at("10.0.0.2"))
+		a := at("10.0.0.1")
 		go patch.Reidentify(t.Context(), a)
 
-		defer redial.Await(a, b)()
-		must.Succeed(t, redial.Dial(t.Context(), a, b))
-		time.Sleep(13 * time.Second)
-		if must.Get(a.Peerstore().FirstSupportedProtocol(b.ID, ping.ID)) == "" {
-			t.Error("the peer is not identified")
+		var dials sync.WaitGroup
+		for i := range 100 { // none is skipped, however many time out at once
+			b := *host.InfoFromHost(at(fmt.Sprint("10.1.", i, ".1"))) // libp2p takes only ten pushes at once from a subnet
+			dials.Go(func() {
+				defer redial.Await(a, b)()
+				if err := redial.Dial(t.Context(), a, b); err != nil {
+					t.Error(err)
+				}
+				time.Sleep(13 * time.Second)
+				if must.Get(a.Peerstore().FirstSupportedProtocol(b.ID, ping.ID)) == "" {
+					t.Errorf("peer %d is not identified", i)
+				}
+			})
 		}
+		dials.Wait()
 		if got := netpath.Stretch(a, time.Second); got <= time.Second {
 			t.Errorf("a lookup's second lasts %v", got)
 		}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/event"
@@ -15,14 +16,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/p2pnode/p2pnode/internal/net/connstream"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
-
-// reidentifyMax is how many peers are identified again at a time. Others negotiate each protocol when they use it.
-const reidentifyMax = 64
 
 // Reidentify repeats each identify that times out, with the timeout of its path, until ctx ends. libp2p allows 5 s, has
 // no option for that, and never asks again, so a peer behind a full queue would seem to speak no protocol.
@@ -36,8 +33,7 @@ func Reidentify(ctx context.Context, h host.Host) error {
 		return fmt.Errorf("watch identify: %w", err)
 	}
 
-	var tasks errgroup.Group
-	tasks.SetLimit(reidentifyMax)
+	var tasks sync.WaitGroup // at most one for each connection, with which it ends
 	defer tasks.Wait()
 	defer failures.Close()
 	for {
@@ -47,7 +43,7 @@ func Reidentify(ctx context.Context, h host.Host) error {
 		case e := <-failures.Out():
 			failure := e.(event.EvtPeerIdentificationFailed)
 			if cause, ok := errors.AsType[net.Error](failure.Reason); ok && cause.Timeout() {
-				tasks.TryGo(func() error { return reidentify(ctx, h, failure.Peer, consume) })
+				tasks.Go(func() { _ = reidentify(ctx, h, failure.Peer, consume) }) // else each use negotiates its protocol
 			}
 		}
 	}
