@@ -103,6 +103,9 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	p.readingReady = make(chan struct{}, 1)
 
 	p.o.Watch.OnLeftOut = func(name, why string) { p.warn("left out %s: %s", name, why) }
+	p.o.Watch.OnLinkOut = func(name string) {
+		p.warn("%s is a symbolic link that leads out of the folder, so followers skip it; put a copy of its target there", name)
+	}
 	p.o.Watch.OnUnreadable = func(name string, err error) {
 		p.unread = append(p.unread, p.treePath(name))
 		p.warn("not updating %s: %v", name, err)

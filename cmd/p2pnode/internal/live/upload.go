@@ -32,6 +32,7 @@ type upload struct {
 // startUpload begins an add, and sends the files of ahead unless that is nil. It calls ready once they are read or the
 // upload has failed.
 func (p *Publisher) startUpload(ctx context.Context, o scan.Options, ahead *scan.Node, ready func()) *upload {
+	o.OnLinkOut = nil // the scans report that, on the publisher's goroutine
 	u := &upload{
 		client: p.o.Client, options: p.o.Add, root: p.o.Watch.Path, packer: scan.New(o),
 		rest: make(chan func(*tar.Writer) error, 1), fileRead: make(chan struct{}, 1), ended: make(chan struct{}),

@@ -18,12 +18,18 @@ type Source struct {
 	Path   string         // without symbolic links; "" for a stream
 	Stream io.Reader      // such as standard input; only in a bundle
 	Ignore ignore.Options // what to leave out below Path
+
+	// Dereference packs the targets of the symbolic links below Path in their place. A Watch ignores it.
+	Dereference bool
 }
 
 // PackBundle writes a folder whose entries are the sources, which must have distinct names.
 func (p *Packer) PackBundle(ctx context.Context, t *tar.Writer, sources []Source) error {
 	if err := t.WriteHeader(&tar.Header{Name: ".", Typeflag: tar.TypeDir, Format: tar.FormatPAX}); err != nil {
 		return err
+	}
+	for _, s := range sources {
+		p.bundled = append(p.bundled, s.Name)
 	}
 	for _, s := range sources {
 		pack := p.PackSource

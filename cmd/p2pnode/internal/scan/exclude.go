@@ -24,7 +24,7 @@ func (p *Packer) walk(s Source, omit omissions, visit fs.WalkDirFunc) error {
 
 	// The walk does not announce the end of a folder, so each entry first pops the stack back to its parent.
 	var open []folder // from the root to the current one
-	return walkListed(s.Path, func(name string, d fs.DirEntry, err error) error {
+	return walkListed(s, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return visit(name, d, err)
 		}
@@ -41,7 +41,16 @@ func (p *Packer) walk(s Source, omit omissions, visit fs.WalkDirFunc) error {
 		if err != nil {
 			return visit(name, d, err)
 		}
-		if p.o.Private.is(name, info) {
+		entry := d.(listed)
+		isPrivate := p.o.Private.is(name, info)
+		if entry.target != "" {
+			repo, err := p.o.Private.Enclosing(name)
+			if err != nil {
+				return visit(name, d, err)
+			}
+			isPrivate = isPrivate || repo != ""
+		}
+		if isPrivate {
 			omit.leftOut(name, whyPrivate)
 			return skip(d)
 		}
@@ -53,6 +62,9 @@ func (p *Packer) walk(s Source, omit omissions, visit fs.WalkDirFunc) error {
 			secret, err := omit.secretAt(name, info)
 			if err != nil {
 				return visit(name, d, err)
+			}
+			if secret == "" && entry.target != "" {
+				secret = secretBehind(s.Path, name, entry)
 			}
 			if secret != "" && !parent.Names(d.Name(), d.IsDir()) {
 				omit.leftOut(name, secret.leftOutFor(d.Name()))
@@ -68,7 +80,8 @@ func (p *Packer) walk(s Source, omit omissions, visit fs.WalkDirFunc) error {
 			}
 			open = append(open, folder{name, inside})
 		}
-		return visit(name, listed{fs.FileInfoToDirEntry(info), d.(listed).changed}, nil) // which saves a second lstat
+		entry.DirEntry = fs.FileInfoToDirEntry(info) // which saves a second lstat
+		return visit(name, entry, nil)
 	})
 }
 

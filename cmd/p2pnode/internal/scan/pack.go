@@ -1,6 +1,6 @@
 // Package scan writes a folder as a tar while other programs may be changing it. A [Watch] finds its changes.
 //
-// It stores no blocks and follows no symbolic links. In this package a store is a folder whose files are only valid
+// It stores no blocks and follows symbolic links only on request. In this package a store is a folder whose files are only valid
 // together, such as a git repository or a LevelDB database; see group.go.
 //
 // Invariant: no repo and no copy of the node's private key is packed, nor a [Secret] that the user has not named.
@@ -39,6 +39,8 @@ type Options struct {
 	Started time.Time
 	// OnLeftOut is called at once with each name that is left out. Default: nothing.
 	OnLeftOut func(name, why string)
+	// OnLinkOut is called for each symbolic link that is kept although it leads out of the tree. Default: nothing.
+	OnLinkOut func(name string)
 	// OnRead is called with the number of bytes after each read of a file. Default: nothing.
 	OnRead func(bytes int)
 }
@@ -61,6 +63,8 @@ type Packer struct {
 	buf []byte
 	// ahead are the files that PackAhead has written.
 	ahead []*Node
+	// bundled are the names of a bundle's sources.
+	bundled []string
 
 	mu   sync.Mutex // guards left: a tree is packed while its answer is read
 	left LeftOut
@@ -70,6 +74,9 @@ type Packer struct {
 func New(o Options) *Packer {
 	if o.OnLeftOut == nil {
 		o.OnLeftOut = func(string, string) {}
+	}
+	if o.OnLinkOut == nil {
+		o.OnLinkOut = func(string) {}
 	}
 	if o.OnRead == nil {
 		o.OnRead = func(int) {}
@@ -188,6 +195,9 @@ func (p *Packer) entry(t *tar.Writer, name, rel string, d os.DirEntry, records m
 			return err
 		}
 		h.Linkname = filepath.ToSlash(h.Linkname)
+		if leadsOut(rel, h.Linkname, p.bundled) {
+			p.o.OnLinkOut(name)
+		}
 	default:
 		p.leaveOut(name, whySpecial)
 		return nil

@@ -13,15 +13,17 @@ import (
 type listed struct {
 	fs.DirEntry
 	changed time.Time // zero if it was gone at once
+	target  string    // the real path, if the entry stands for the target of a symbolic link
 }
 
-// walkListed is filepath.WalkDir, except that each fs.DirEntry is a listed.
-func walkListed(root string, visit fs.WalkDirFunc) error {
+// walkListed is filepath.WalkDir, except that each fs.DirEntry is a listed, and that it follows links if s says so.
+func walkListed(s Source, visit fs.WalkDirFunc) error {
+	root := s.Path
 	info, err := statRoot(root)
 	if err != nil {
 		err = visit(root, nil, err)
 	} else {
-		err = walkEntry(root, listed{fs.FileInfoToDirEntry(info), info.ModTime()}, visit)
+		err = walkEntry(s, root, listed{DirEntry: fs.FileInfoToDirEntry(info), changed: info.ModTime()}, visit)
 	}
 	if errors.Is(err, filepath.SkipDir) || errors.Is(err, filepath.SkipAll) {
 		return nil
@@ -31,7 +33,10 @@ func walkListed(root string, visit fs.WalkDirFunc) error {
 
 // walkEntry visits d and everything below it. As in filepath.WalkDir, a folder that cannot be read is visited a second
 // time, with the error.
-func walkEntry(name string, d listed, visit fs.WalkDirFunc) error {
+func walkEntry(s Source, name string, d listed, visit fs.WalkDirFunc) error {
+	if s.Dereference && d.Type() == fs.ModeSymlink {
+		d = dereferenced(s.Path, name, d)
+	}
 	if err := visit(name, d, nil); err != nil || !d.IsDir() {
 		if d.IsDir() && errors.Is(err, filepath.SkipDir) {
 			return nil
@@ -62,7 +67,7 @@ func walkEntry(name string, d listed, visit fs.WalkDirFunc) error {
 		if changed[i] != 0 {
 			below.changed = time.Unix(0, changed[i])
 		}
-		if err := walkEntry(filepath.Join(name, e.Name()), below, visit); err != nil {
+		if err := walkEntry(s, filepath.Join(name, e.Name()), below, visit); err != nil {
 			if errors.Is(err, filepath.SkipDir) {
 				break // the visit of a file has asked to skip the rest of this folder
 			}

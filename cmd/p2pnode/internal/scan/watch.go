@@ -353,6 +353,7 @@ func (w *Watch) entry(ctx context.Context, path string, last *Node, above lazyRu
 
 	n := &Node{Name: info.Name(), Stamp: stamp}
 	if !info.Mode().IsRegular() {
+		w.checkLink(path)
 		return n, nil
 	}
 

@@ -16,7 +16,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
-	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/fsio/infile"
 )
@@ -49,7 +48,8 @@ func addCommand(a *app) *cobra.Command {
 			"after its content is safely on disk.\n\n" +
 			"Hidden files are included, but .git, .env files, private keys and recovery keys inside a\n" +
 			"directory are left out and reported. To include one, name it as a PATH, or with --exclude '!NAME'.\n\n" +
-			"A PATH that is a symbolic link is followed; links inside a directory are stored as links. A\n" +
+			"A PATH that is a symbolic link is followed. Links inside a directory are stored as links, unless\n" +
+			"you pass --dereference; one that leads out of the directory is named, since get skips it. A\n" +
 			"p2pnode repo inside a directory is skipped, because it contains a private key. A file that\n" +
 			"shrinks or is rewritten during the read fails its PATH. A file that only grows is stored at its\n" +
 			"original size.\n\n" +
@@ -107,7 +107,7 @@ func (a *app) add(ctx context.Context, b *env.Backend, name string, o addOptions
 		return root, left, err
 	}
 
-	source, info, err := a.source(name, o.ignore)
+	source, info, err := a.source(name, o.contentFlags)
 	if err != nil {
 		return root, left, err
 	}
@@ -142,7 +142,7 @@ func (a *app) add(ctx context.Context, b *env.Backend, name string, o addOptions
 }
 
 // source checks that name may be added. The result has no Path if name is a pipe.
-func (a *app) source(name string, rules ignore.Options) (s scan.Source, info fs.FileInfo, err error) {
+func (a *app) source(name string, flags contentFlags) (s scan.Source, info fs.FileInfo, err error) {
 	if info, err = os.Stat(name); err != nil {
 		return s, nil, err
 	}
@@ -157,7 +157,8 @@ func (a *app) source(name string, rules ignore.Options) (s scan.Source, info fs.
 		err.Hint = "to read from a pipe or device, redirect it to standard input and use - as PATH"
 		return s, nil, err
 	}
-	s.Ignore = rules.Rooted(name)
+	s.Ignore = flags.ignore.Rooted(name)
+	s.Dereference = flags.dereference
 	s.Path, err = filepath.EvalSymlinks(name)  // a link that the user names is followed, unlike those in a folder
 	if err != nil && info.Mode().IsRegular() { // such as /dev/stdin for a removed file, which still reads as a stream
 		return scan.Source{}, info, nil
@@ -252,6 +253,7 @@ func (a *app) addTree(ctx context.Context, b *env.Backend, sources []scan.Source
 	defer m.End()
 	p := scan.New(scan.Options{Private: private, Mode: o.mode, Mtime: o.mtime, NeededModes: o.Share != nil, Started: a.Started,
 		OnLeftOut: func(name, why string) { fmt.Fprintf(a.Stderr, "p2pnode: left out %s: %s\n", env.Display(name), why) },
+		OnLinkOut: func(name string) { a.warnOfLink(name, o.dereference) },
 		OnRead:    func(n int) { m.Bytes.Add(int64(n)) }})
 	if m.Shown {
 		for _, s := range sources {
@@ -290,6 +292,15 @@ func (a *app) addTree(ctx context.Context, b *env.Backend, sources []scan.Source
 		}
 	}
 	return root, left, nil
+}
+
+// warnOfLink names a link that no receiver will create.
+func (a *app) warnOfLink(name string, isDereferenced bool) {
+	advice := "to send its target: --dereference"
+	if isDereferenced {
+		advice = "its target is missing, or holds the link itself"
+	}
+	a.Warn("%s is a symbolic link that leads out of the folder, so receivers cannot use it; %s", name, advice)
 }
 
 // printAdded prints one line of an add. A share prints its ticket instead.

@@ -36,7 +36,7 @@ func (a *app) addBundle(ctx context.Context, b *env.Backend, paths []string, o a
 			}
 			continue
 		}
-		if sources[i], _, err = a.source(path, o.ignore); err != nil {
+		if sources[i], _, err = a.source(path, o.contentFlags); err != nil {
 			return root, left, err
 		}
 		names[i] = cmp.Or(strings.Trim(filepath.ToSlash(shareName(path)), "/"), "root")

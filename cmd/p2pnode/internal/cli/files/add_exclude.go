@@ -14,6 +14,7 @@ import (
 // contentFlags choose the files that add and share take, and what they record of them.
 type contentFlags struct {
 	mode, mtime bool
+	dereference bool
 	ignore      ignore.Options
 }
 
@@ -21,6 +22,7 @@ func (c *contentFlags) register(f *pflag.FlagSet) {
 	c.ignore.Report = new(ignore.Report)
 	f.BoolVar(&c.mode, "preserve-mode", false, "record all file permissions")
 	f.BoolVar(&c.mtime, "preserve-mtime", false, "record modification times")
+	f.BoolVar(&c.dereference, "dereference", false, "store the targets of the symbolic links in a directory, except secrets, in place of the links")
 	f.StringArrayVar(&c.ignore.Exclude, "exclude", nil, "skip paths that match a .gitignore-style `pattern`, such as '*.log'; '!NAME' includes one, even a secret; repeatable")
 	f.BoolVar(&c.ignore.Git, "gitignore", false, "skip .git and paths that match .gitignore files or .git/info/exclude")
 }

@@ -255,7 +255,7 @@ func (a *app) runFollower(ctx context.Context, dir string, once bool, f *live.Fo
 	partial := false
 	printUpdate := f.OnUpdate
 	f.OnUpdate = func(v node.Version, done extract.Result, whole bool) {
-		partial = partial || len(done.LeftOut) > 0
+		partial = partial || len(done.LeftOut)+len(done.Outside) > 0
 		printUpdate(v, done, whole)
 	}
 

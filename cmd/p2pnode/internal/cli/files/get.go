@@ -1,7 +1,9 @@
 package files
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -46,7 +48,7 @@ func getCommand(a *app) *cobra.Command {
 			"name only when it is complete. A name that the file system rejects is changed and reported.\n\n" +
 			"Inside a folder, only a file that this sender has delivered, and that is unchanged, is replaced.\n" +
 			"Any other moves aside, as NAME.p2pnode-old.EXT, unless you pass --replace. Symbolic links are\n" +
-			"created if they stay inside OUT.\n\n" +
+			"created if they stay inside OUT; any other is skipped, with exit code 3.\n\n" +
 			"An older copy at OUT supplies the blocks that it has, so only the differences travel. Blocks\n" +
 			"from files that this sender did not send are served to no peer, unless you pass --seed-existing.\n\n" +
 			"With a repo, the content is stored there and copied to OUT. With --in-place it is written once,\n" +
@@ -166,10 +168,23 @@ func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, 
 	}
 	err = a.printGot(done, o)
 	if err == nil && !o.DryRun && done.Existing == 0 {
-		confirm(ctx, b, ref)
+		confirm(ctx, b, ref) // even with skipped links, since the sender has nothing more to give
 	}
-	return err
+	return cmp.Or(err, checkLinks(done))
 }
+
+// errLinksSkipped means that a download is finished, but for links that lead outside. Repeating it brings nothing more.
+var errLinksSkipped = fmt.Errorf("%w: symbolic links lead outside the destination", env.ErrLeftOut)
+
+func checkLinks(done extract.Result) error {
+	if len(done.Outside) > 0 {
+		return errLinksSkipped
+	}
+	return nil
+}
+
+// isFinished reports whether a get has written all that its sender has to give.
+func isFinished(err error) bool { return err == nil || errors.Is(err, errLinksSkipped) }
 
 // getStream is get to standard output, which then carries no JSON result.
 func (a *app) getStream(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
@@ -199,7 +214,7 @@ func (a *app) getStream(ctx context.Context, b *env.Backend, ref, name string, o
 		a.noteSkipped(done)
 		a.Note("wrote the folder %s as a tar archive: %s, %s", name, env.Count(done.Files, "file"), env.Size(done.Bytes))
 	}
-	return nil
+	return checkLinks(done)
 }
 
 // noteSkipped counts the entries that a get passes over by design.
@@ -209,7 +224,8 @@ func (a *app) noteSkipped(done extract.Result) {
 		if more := len(links) - env.NamesShown; more > 0 {
 			named += fmt.Sprintf(" and %d more", more)
 		}
-		a.Warn("skipped %s pointing outside the destination: %s", env.Count(len(links), "symbolic link"), named)
+		a.Warn("skipped %s pointing outside the destination: %s; the sender can send the targets with --dereference",
+			env.Count(len(links), "symbolic link"), named)
 	}
 	if links := done.Skipped - len(done.Unlinked) - len(done.Outside); links > 0 { // only a follower skips others
 		a.Note("skipped %s; use --symlinks to create links that stay inside the destination", env.Count(links, "symbolic link"))

@@ -87,9 +87,9 @@ func (a *app) onTicket(ctx context.Context, text string, route *env.RouteFlags, 
 		}
 		return err
 	})
-	if err == nil {
+	if isFinished(err) {
 		drop()
-		return nil
+		return err
 	}
 
 	// If blocks could not be fetched, the hint says whether a repeated command resumes.
@@ -139,15 +139,16 @@ func (a *app) getOpened(ctx context.Context, b *env.Backend, t ticket.Ticket, s 
 		}
 	}
 
-	if err := a.get(ctx, b, s.Cid, name, o); err != nil || b.Node == nil || o.DryRun {
+	err = a.get(ctx, b, s.Cid, name, o)
+	if !isFinished(err) || b.Node == nil || o.DryRun {
 		return err
 	}
 	if o.Out == "-" {
 		partAtOnce(ctx, b, s.Cid)
-		return nil
+		return err
 	}
 	b.Node.Part(ctx, t.Root, func() { a.Note("seeding to other downloaders for a short time; press Ctrl-C to stop") })
-	return nil
+	return err
 }
 
 // confirm tells a ticket's sender that all of ref is written. A path is only a part of the share.

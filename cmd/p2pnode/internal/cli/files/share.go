@@ -34,7 +34,8 @@ func shareCommand(a *app) *cobra.Command {
 			"reads standard input. The receiver runs \"p2pnode get TICKET\". Peers without the ticket cannot\n" +
 			"download the content.\n\n" +
 			"As in add, .git, .env files, private keys and recovery keys inside a directory are left out.\n" +
-			"Links stay links, and programs and files that other users cannot read keep their permissions.\n\n" +
+			"Programs and files that other users cannot read keep their permissions. Links stay links, and\n" +
+			"receivers skip those that lead out of the directory; --dereference sends the targets instead.\n\n" +
 			"Each run issues a new ticket, valid until it expires or \"p2pnode shares rm\" withdraws it. A\n" +
 			"running daemon serves the share. Without a daemon, this command serves it until Ctrl-C, and the\n" +
 			"next daemon or share command serves it again.\n\n" +

@@ -131,12 +131,14 @@ func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptio
 		return p, env.Usage("--once, --remember, --allow-deletes and --reset-excludes need --live")
 	case len(args) > 1 || args[0] == "-" || o.bundle:
 		return p, env.Usage("--live takes one folder, and no --bundle")
+	case o.dereference:
+		return p, env.Usage("--live cannot watch the targets of links: remove --dereference, or share a snapshot without --live")
 	}
 	if _, _, err := a.choose(args, o.ignore); err != nil {
 		return p, err
 	}
 
-	source, info, err := a.source(args[0], o.ignore)
+	source, info, err := a.source(args[0], o.contentFlags)
 	if err != nil {
 		return p, err
 	}
