@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/content/car"
 	"github.com/p2pnode/p2pnode/internal/content/dag"
 	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -32,12 +33,14 @@ func (n *Node) ExportCAR(ctx context.Context, path unixfs.Path, w io.Writer) (er
 	if err != nil {
 		return fmt.Errorf("export %s: %w", path, err)
 	}
-	defer s.Hold(root)()
+	hold := n.store.Stream(root, retain.StreamOptions{})
+	defer hold.Close()
 	buf := bufio.NewWriterSize(ctxio.Writer(ctx, w), 1<<20)
 	if err := car.WriteHeader(buf, root); err != nil {
 		return fmt.Errorf("export %s: %w", path, err)
 	}
 	err = n.eachBlock(ctx, s, root, func(b block.Block) error {
+		hold.Pass(b.Cid())
 		return car.WriteBlock(buf, b)
 	})
 	if err == nil {

@@ -22,7 +22,8 @@ var ErrUnfinishedDownloads = retain.ErrPartialRoots
 var ErrNoDownload = download.ErrUnknown
 
 // Download is an unfinished Get or Pin. Its blocks are safe from garbage collection and eviction for seven days after
-// the last attempt, so a retry fetches only the rest. The latest 256 downloads are kept.
+// the last attempt, so a retry fetches only the rest. The latest 256 downloads are kept. While a Get runs, a full storage
+// evicts the content that it has read.
 type Download struct {
 	Cid     cid.Cid   `json:"cid"`
 	Ref     string    `json:"ref"`   // as requested: the CID, or a path to it

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 
 	"github.com/ipfs/go-cid"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/node/internal/store/download"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -53,6 +55,13 @@ func (n *Node) read(ctx context.Context) (context.Context, reading) {
 // hold protects the DAG below root until the reading is closed.
 func (r reading) hold(root cid.Cid) { r.onClose(r.session.Hold(root)) }
 
+// stream is hold for a reader that goes through the DAG once.
+func (r reading) stream(root cid.Cid, o retain.StreamOptions) stream {
+	s := r.session.stream(root, o)
+	r.onClose(s.hold.Close)
+	return s
+}
+
 // onClose registers f to run when the reading is closed and no call runs any more.
 func (r reading) onClose(f func()) {
 	before := r.handle.release
@@ -85,7 +94,8 @@ func (r reading) writeTo(src io.WriterTo, w io.Writer) (int64, error) {
 }
 
 // Tree is a file or directory being fetched, read like an archive/tar.Reader. It must be closed, and is safe from
-// garbage collection until then. Only Close and Progress may be called concurrently with other methods.
+// garbage collection until then. A full storage evicts the content that it has read. Only Close and Progress may be
+// called concurrently with other methods.
 type Tree struct {
 	*unixfs.Walker
 	r       reading
@@ -98,14 +108,21 @@ type Tree struct {
 // before its end leaves a [Download].
 func (n *Node) Get(ctx context.Context, path unixfs.Path) (*Tree, error) {
 	ctx, r := n.read(ctx)
-	link, err := r.session.resolve(ctx, path, exchange.FetchOptions{})
+	link, err := r.session.resolve(ctx, path, exchange.FetchOptions{OnDemand: true, Eager: true})
 	if err != nil {
 		return nil, r.abandon(err)
 	}
+
+	// The whole DAG is fetched at once if the store has room for it. A larger one would fill the store ahead of its
+	// reader, and so comes as the walk asks for it.
+	if n.collector.CheckRoom(ctx, int64(min(max(link.Size, link.Tsize), math.MaxInt64)), nil) == nil {
+		r.session.FetchDAG(link.Cid, exchange.FetchOptions{})
+	}
+
 	attempt := n.beginDownload(ctx, r.session, link.Cid, path)
 	r.onClose(func() { attempt.End(assemble.Interrupted) }) // before the hold ends
-	r.hold(link.Cid)
-	w := unixfs.NewWalker(ctx, r.session, link.Cid, unixfs.WalkOptions{})
+	from := r.stream(link.Cid, retain.StreamOptions{Download: n.downloads.Kind()})
+	w := unixfs.NewWalker(ctx, from, link.Cid, unixfs.WalkOptions{})
 	r.onClose(func() { _ = w.Close() }) // it never fails
 	return &Tree{Walker: w, r: r, path: path, attempt: attempt}, nil
 }
@@ -158,11 +175,12 @@ func (t *Tree) Progress() exchange.Progress { return t.r.session.Progress() }
 func (t *Tree) Close() error { t.r.close(); return nil }
 
 // File is an open file: an io.ReadSeekCloser, io.ReaderAt and io.WriterTo that reads ahead. It is
-// safe from collection until it is closed. Only ReadAt, Close and Progress may be called
-// concurrently with other methods.
+// safe from collection until it is closed, but eviction may remove the content that Read and WriteTo have passed. A
+// reader that goes back then fetches it again. Only ReadAt, Close and Progress may be called concurrently with other methods.
 type File struct {
 	*unixfs.File
-	r reading
+	r    reading
+	hold *retain.Stream
 }
 
 // OpenFile opens the file at path for sequential reading, and prefetches its blocks.
@@ -191,13 +209,13 @@ func (n *Node) open(ctx context.Context, path unixfs.Path, o exchange.FetchOptio
 
 // file opens the file at c within the reading.
 func (r reading) file(ctx context.Context, c cid.Cid) (*File, error) {
-	r.hold(c)
-	f, err := unixfs.OpenWith(ctx, r.session, c, r.files)
+	from := r.stream(c, retain.StreamOptions{})
+	f, err := unixfs.OpenWith(ctx, from, c, from.fileOptions(r.files))
 	if err != nil {
 		return nil, err
 	}
 	r.onClose(func() { _ = f.Close() }) // it never fails
-	return &File{f, r}, nil
+	return &File{f, r, from.hold}, nil
 }
 
 // Read reads from the current offset.
@@ -207,12 +225,22 @@ func (f *File) Read(p []byte) (int, error) {
 
 // ReadAt reads len(p) bytes at offset, or returns io.EOF at the end of the file.
 func (f *File) ReadAt(p []byte, offset int64) (int, error) {
-	return use(f.r, func() (int, error) { return f.File.ReadAt(p, offset) })
+	return use(f.r, func() (int, error) {
+		defer f.hold.Rewind() // any part may be next
+		return f.File.ReadAt(p, offset)
+	})
 }
 
 // Seek sets the offset of the next Read.
 func (f *File) Seek(offset int64, whence int) (int64, error) {
-	return use(f.r, func() (int64, error) { return f.File.Seek(offset, whence) })
+	return use(f.r, func() (int64, error) {
+		before, _ := f.File.Seek(0, io.SeekCurrent) // it never fails
+		after, err := f.File.Seek(offset, whence)
+		if err == nil && after < before {
+			f.hold.Rewind()
+		}
+		return after, err
+	})
 }
 
 // WriteTo writes the rest of the file to w.

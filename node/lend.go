@@ -52,9 +52,7 @@ func (s *Session) borrow(ctx context.Context, c cid.Cid) (data []byte, release f
 	return b.RawData(), func() {}, nil
 }
 
-// FileOptions returns the node's fast ways to read a file, for a getter that is one of its sessions.
-func (n adapterAPI) FileOptions() unixfs.FileOptions { return n.fileOptions() }
-
+// fileOptions returns the node's fast ways to read a file, for a getter that is one of its sessions.
 func (n *Node) fileOptions() unixfs.FileOptions {
 	return unixfs.FileOptions{Lend: n.Lend, Decode: n.nodes.Decode}
 }

@@ -201,7 +201,7 @@ func (n *Node) storeAll(ctx context.Context, g *Session, root cid.Cid, visited f
 	if err := n.collector.CopyIn(ctx, g, root); err != nil {
 		return err
 	}
-	return g.flush(ctx)
+	return n.collector.CheckStored(ctx, root, g.flush(ctx))
 }
 
 // putPin records the pin of a DAG that is here. If name is empty, an existing pin keeps its name.

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -58,21 +57,25 @@ func (n *Node) fetchChanges(ctx context.Context, reader access.Reader, old, next
 	if errors.Is(err, errManyChanges) {
 		files, err = []cid.Cid{next}, nil
 	}
-	if err := cmp.Or(err, folders.flush(ctx)); err != nil {
+	if err != nil {
 		return err
 	}
+	flushErr := folders.flush(ctx)
 
 	// A session fetches one DAG, so each file gets its own.
-	fetches, ctx := errgroup.WithContext(ctx)
+	fetches, fetching := errgroup.WithContext(ctx)
 	fetches.SetLimit(changesRunning)
 	for _, c := range files {
 		fetches.Go(func() error {
-			ctx, cancel := context.WithCancel(ctx)
+			ctx, cancel := context.WithCancel(fetching)
 			defer cancel()
 			s := n.newSession(ctx, reader)
 			s.FetchDAG(c, exchange.FetchOptions{})
 			return n.storeAll(ctx, s, c, nil)
 		})
 	}
-	return fetches.Wait()
+	if err := fetches.Wait(); err != nil {
+		return err
+	}
+	return n.collector.CheckStored(ctx, next, flushErr)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -43,6 +44,7 @@ type Session struct {
 type writeOnly interface {
 	block.Putter
 	Hold(root cid.Cid) (release func())
+	Stream(root cid.Cid, o retain.StreamOptions) *retain.Stream
 }
 
 // dagFetch is a DAG that is fetched as such, and not block by block.
@@ -252,7 +254,8 @@ func (s *Session) Progress() exchange.Progress {
 	return s.network.Progress()
 }
 
-// flush returns nil when every block that the session fetched is in the store.
+// flush returns nil when every block that the session fetched is in the store. An error may be that of another session's
+// block: see retain.Collector.CheckStored.
 func (s *Session) flush(ctx context.Context) error {
 	if s.network == nil {
 		return nil

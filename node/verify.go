@@ -97,7 +97,7 @@ func (n *Node) refetch(ctx context.Context, c cid.Cid) bool {
 	s.network.Repair(ctx, c)
 	_, err := s.Get(ctx, c)
 	if err == nil {
-		err = s.flush(ctx)
+		err = n.collector.CheckBlockStored(ctx, c, s.flush(ctx))
 	}
 	if err != nil {
 		n.log.Warn("cannot refetch a damaged block", "cid", c, "err", netpath.Err(ctx, err))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/host/p2phost"
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/node/internal/web/site"
 	"github.com/p2pnode/p2pnode/node/internal/web/weblink"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -75,9 +76,11 @@ func (n *Node) restoreWebLinks(ctx context.Context, saved []weblink.Record) erro
 
 // ServeDownload sends a file, or a folder as a zip archive, to a browser. After an error it has sent nothing.
 func (n adapterAPI) ServeDownload(w http.ResponseWriter, r *http.Request, path unixfs.Path, name string) error {
-	s := n.Session(r.Context())
-	defer s.Hold(path.Root)()
-	return site.Download(w, r, n.siteContent(s, path, name))
+	from := n.Session(r.Context()).stream(path.Root, retain.StreamOptions{})
+	defer from.hold.Close()
+	c := n.siteContent(from.Session, path, name)
+	c.Blocks, c.Files = from, from.fileOptions(c.Files)
+	return site.Download(w, r, c)
 }
 
 // AddLocalLink has LocalLinks serve a ticket of this node, and returns the link's path. port is kept for LocalLinkPort.

@@ -40,6 +40,8 @@ func (s *server) readCommands() map[string]command {
 // span is a part of a file.
 type span struct {
 	file           unixfs.Link
+	from           block.Getter
+	options        unixfs.FileOptions
 	offset, length int64
 }
 
@@ -63,7 +65,8 @@ func (s *server) cat(ctx context.Context, c *call) error {
 		if err != nil {
 			return err
 		}
-		defer g.Hold(at.cid)()
+		from, options, release := adapter.Of(s.node).ReadOnce(g, at.cid)
+		defer release()
 		if len(c.args) == 1 {
 			g.Stream(at.cid, offset == 0 && !c.has("length"))
 		}
@@ -78,12 +81,12 @@ func (s *server) cat(ctx context.Context, c *call) error {
 		// The file uses up its part of the offset and of the length, and the rest applies to the next files.
 		skip := min(offset, int64(file.Size))
 		take := min(left, int64(file.Size)-skip)
-		spans, offset, left, total = append(spans, span{file, skip, take}), offset-skip, left-take, total+take
+		spans, offset, left, total = append(spans, span{file, from, options, skip, take}), offset-skip, left-take, total+take
 	}
 
 	w := c.stream("text/plain", total)
 	for _, part := range spans {
-		if err := part.copy(ctx, g, adapter.Of(s.node).FileOptions(), w); err != nil {
+		if err := part.copy(ctx, w); err != nil {
 			return err
 		}
 	}
@@ -91,18 +94,18 @@ func (s *server) cat(ctx context.Context, c *call) error {
 }
 
 // copy writes the span's bytes to w, for cat. The content of a symlink is its target.
-func (s span) copy(ctx context.Context, g block.Getter, o unixfs.FileOptions, w io.Writer) error {
+func (s span) copy(ctx context.Context, w io.Writer) error {
 	if s.length == 0 {
 		return nil
 	}
 	if s.file.Type == unixfs.TypeSymlink {
-		target, err := symlinkTarget(ctx, g, s.file)
+		target, err := symlinkTarget(ctx, s.from, s.file)
 		if err == nil {
 			_, err = io.WriteString(w, target[s.offset:][:s.length])
 		}
 		return err
 	}
-	f, err := unixfs.OpenWith(ctx, g, s.file.Cid, o)
+	f, err := unixfs.OpenWith(ctx, s.from, s.file.Cid, s.options)
 	if err != nil {
 		return err
 	}

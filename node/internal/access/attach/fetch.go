@@ -110,7 +110,7 @@ func (s *Set) fetch(outer context.Context, root cid.Cid, size int64) error {
 	if context.Cause(ctx) == errOverflow {
 		err = errOverflow
 	}
-	flushErr := g.flush(outer)
+	flushErr := s.o.Collector.CheckStored(outer, root, g.flush(outer))
 	stored, whole, surveyErr := s.o.Collector.Survey(outer, root)
 	switch {
 	case stored > size:
@@ -208,7 +208,7 @@ func (s *Set) Repair(ctx context.Context, c cid.Cid, timeout time.Duration) (our
 	if _, err := g.Get(ctx, c); err != nil {
 		return true, netpath.Err(ctx, err)
 	}
-	return true, g.flush(ctx)
+	return true, s.o.Collector.CheckBlockStored(ctx, c, g.flush(ctx))
 }
 
 var (

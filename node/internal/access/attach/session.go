@@ -206,9 +206,10 @@ func (g *Session) Finish() {
 		return
 	}
 	defer call.End(nil)
-	if g.set.Status(ctx, g.root).Complete || g.flush(ctx) != nil {
+	if g.set.Status(ctx, g.root).Complete {
 		return
 	}
+	_ = g.flush(ctx) // the survey finds the blocks that were not stored
 	if size, whole, err := g.set.o.Collector.Survey(ctx, g.root); err == nil && whole {
 		_ = g.set.setState(ctx, g.root, complete, size) // a partial root keeps the blocks too
 	}

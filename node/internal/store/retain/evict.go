@@ -48,7 +48,7 @@ func (k *evictor) trim(ctx context.Context) error {
 	if st.Bytes <= max(share, k.lastMeasured+share/trimStep) {
 		return nil
 	}
-	_, err := k.evict(ctx, func(marked *dag.Set) (int64, error) {
+	_, err := k.evict(ctx, forShare, func(marked *dag.Set) (int64, error) {
 		size, err := k.disk.SizeOf(ctx, func(c cid.Cid) bool { return !marked.Has(c) })
 		if size <= share {
 			return 0, err
@@ -66,12 +66,12 @@ func (k *evictor) trim(ctx context.Context) error {
 // evict removes blocks that no root reaches and no running call uses, the least recently used first. want gets
 // the blocks that must stay, and returns how many bytes to free; evict returns how many it has freed. Inherited
 // blocks are evicted only under a storage limit.
-func (k *Collector) evict(ctx context.Context, want func(*dag.Set) (int64, error)) (int64, error) {
+func (k *Collector) evict(ctx context.Context, why collection, want func(*dag.Set) (int64, error)) (int64, error) {
 	if k.disk.Frozen() != nil {
 		return 0, disk.ErrFrozen // deleting would empty the cache and free nothing
 	}
 
-	held, running := k.store.begin(forRoom)
+	held, running := k.store.begin(why)
 	if running != nil { // it makes room as well
 		select {
 		case <-running.ended:
@@ -82,7 +82,7 @@ func (k *Collector) evict(ctx context.Context, want func(*dag.Set) (int64, error
 	}
 	defer k.store.end()
 
-	marked, err := k.mark(ctx, held)
+	marked, err := k.markForEviction(ctx, why, held)
 	if err == nil && k.disk.Stats().SizeMax == 0 {
 		err = k.markInherited(ctx, marked)
 	}
@@ -105,6 +105,26 @@ func (k *Collector) evict(ctx context.Context, want func(*dag.Set) (int64, error
 	compacted, err := k.disk.CompactFor(ctx, bytes)
 	k.collected(ctx)
 	return max(res.Freed, compacted.Freed), err // compaction also frees blocks that were deleted earlier
+}
+
+// markForEviction is mark, with the blocks that streams still need.
+func (k *Collector) markForEviction(ctx context.Context, why collection, held []cid.Cid) (*dag.Set, error) {
+	streams := k.store.openStreams()
+	var yielding []*Stream
+	if why == forRoom {
+		yielding = streams
+	}
+	marked, err := k.mark(ctx, held, yielding...)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, r := range streams {
+		if err := k.markAhead(ctx, marked, r); err != nil {
+			return nil, err
+		}
+	}
+	return marked, nil
 }
 
 // withUnsaved is the store plus the blocks that have arrived from peers and are not stored yet. While a pin is

@@ -149,7 +149,7 @@ func (k *evictor) makeRoom(ctx context.Context, need int64, why purpose) error {
 	if why == toCache && began.Before(k.notBefore) {
 		return errNoRoom
 	}
-	freed, err := k.evict(ctx, func(*dag.Set) (int64, error) { return want, nil })
+	freed, err := k.evict(ctx, forRoom, func(*dag.Set) (int64, error) { return want, nil })
 	if errors.Is(err, disk.ErrFrozen) {
 		return err
 	}

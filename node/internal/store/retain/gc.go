@@ -227,8 +227,9 @@ func (k *Collector) beginCollection(ctx context.Context, why collection) ([]cid.
 	}
 }
 
-// mark marks the blocks below all roots, and those that are here below held ones.
-func (k *Collector) mark(ctx context.Context, held []cid.Cid) (*dag.Set, error) {
+// mark marks the blocks below all roots, and those that are here below held ones. It leaves out the records of the
+// streams' own downloads.
+func (k *Collector) mark(ctx context.Context, held []cid.Cid, streams ...*Stream) (*dag.Set, error) {
 	if err := k.checkKinds(ctx, k.state); err != nil {
 		return nil, err
 	}
@@ -238,6 +239,9 @@ func (k *Collector) mark(ctx context.Context, held []cid.Cid) (*dag.Set, error) 
 	}
 	marked := new(dag.Set)
 	for _, r := range roots {
+		if slices.ContainsFunc(streams, func(s *Stream) bool { return s.records(r) }) {
+			continue
+		}
 		if r.Partial {
 			held = append(held, r.Cid) // walked last: see dag.Set.AddWhole
 		} else if err := marked.AddWhole(ctx, k.store.Store, r.Cid); err != nil {

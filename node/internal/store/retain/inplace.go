@@ -23,6 +23,9 @@ func (k *Collector) onlyInFile(ctx context.Context, c cid.Cid) bool {
 	return k.files != nil && k.files.Uncopied(ctx, c)
 }
 
+// isLeaf implements dag.Walker.IsLeaf.
+func (k *Collector) isLeaf(c cid.Cid) bool { return k.files != nil && k.files.IsLeaf(c) }
+
 // hasFiles reports whether any block lies in a user's file.
 func (k *Collector) hasFiles() bool { return k.files != nil && !k.files.Empty() }
 

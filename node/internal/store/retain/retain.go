@@ -8,10 +8,11 @@
 //
 // Read roots.go first, then gc.go for mark and sweep. store.go explains why a collection is safe while the store is
 // in use: readers and writers note a block first, under the lock that the collector deletes under. full.go and
-// evict.go free space on a full disk. An inplace.Store lies between this package and the disk: a leaf that was added
-// in place is a reference in the state database, and is collected like a block (inplace.go).
+// evict.go free space on a full disk, also behind a reader (stream.go). An inplace.Store lies between this package and
+// the disk: a leaf that was added in place is a reference in the state database, and is collected like a block
+// (inplace.go).
 //
-// Invariant: a block is never removed if a root reaches it, or if a running call has written it or is reading it.
+// Invariant: a block is never removed if a root reaches it, or if a running call has written it or has yet to read it.
 // Nothing is removed unless every kind of root that the repo records has a root set (manifest.go), and each set has
 // proven itself complete. A set's [Ledger] carries that proof: a count and a digest that every change rewrites in the
 // same transaction.
@@ -107,7 +108,7 @@ func New(o Options) *Collector {
 	k := &Collector{store: newStore(o.Store, o.Settled), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
 		roomRequests: make(chan roomRequest), ended: make(chan struct{})}
 	k.counts = refcount.New(refcount.Options{DB: cmp.Or(o.Indexes, new(derived.DB)), Roots: countedRoots{k}, Blocks: withUnsaved{k},
-		IsLeaf: func(c cid.Cid) bool { return k.files != nil && k.files.IsLeaf(c) }, Life: cmp.Or(o.Life, new(lifetime.Lifetime))})
+		IsLeaf: k.isLeaf, Life: cmp.Or(o.Life, new(lifetime.Lifetime))})
 	return k
 }
 

@@ -56,7 +56,7 @@ func (k *Collector) CheckRoom(ctx context.Context, size int64, samples []cid.Cid
 // Evictable returns the bytes of the blocks that eviction may remove. It follows all roots, and holds
 // up no writer or collection, so the sum is an estimate. It needs a Disk.
 func (k *Collector) Evictable(ctx context.Context) (int64, error) {
-	marked, err := k.mark(ctx, nil)
+	marked, err := k.mark(ctx, nil, k.store.openStreams()...)
 	if err == nil && k.disk.Stats().SizeMax == 0 {
 		err = readInherited(ctx, k.state, marked)
 	}
@@ -70,6 +70,26 @@ func (k *Collector) Evictable(ctx context.Context) (int64, error) {
 func (k *Collector) StoredBelow(ctx context.Context, root cid.Cid) (bytes int64, err error) {
 	bytes, _, err = k.Survey(ctx, root)
 	return bytes, err
+}
+
+// CheckStored judges the result of a flush, which reports the failed writes of all fetches. It returns that error only if
+// the store lacks a block below root.
+func (k *Collector) CheckStored(ctx context.Context, root cid.Cid, flushErr error) error {
+	if flushErr == nil {
+		return nil
+	}
+	if _, whole, _ := k.Survey(ctx, root); !whole {
+		return flushErr
+	}
+	return nil
+}
+
+// CheckBlockStored is CheckStored for one block, whose links are not followed.
+func (k *Collector) CheckBlockStored(ctx context.Context, c cid.Cid, flushErr error) error {
+	if _, err := k.store.Size(ctx, c); err != nil {
+		return flushErr
+	}
+	return nil
 }
 
 // Survey is StoredBelow, and also reports whether the whole DAG is stored and can be followed.

@@ -36,10 +36,11 @@ type Store struct {
 
 	broken atomic.Bool // the disk has failed; it takes no writes until the next Open
 
-	mu     sync.Mutex
-	leases map[*Lease]struct{} // of running adds and imports
-	roots  map[cid.Cid]int     // of running reads and pins, counted
-	round  *round              // nil when no collection runs
+	mu      sync.Mutex
+	leases  map[*Lease]struct{}  // of running adds and imports
+	roots   map[cid.Cid]int      // of running reads and pins, counted
+	streams map[*Stream]struct{} // see stream.go
+	round   *round               // nil when no collection runs
 
 	grace       map[dag.Key]time.Time // its end: see Grace
 	gracePruned time.Time
@@ -54,9 +55,12 @@ type collection int
 const (
 	ofAll    collection = iota // GC
 	forRoom                    // on a full disk: it takes no longer than it must
+	forShare                   // like forRoom, when the cache exceeds its share of the disk
 	ofRoot                     // Remove
 	ofBlocks                   // RemoveBlocks
 )
+
+func (c collection) evicts() bool { return c == forRoom || c == forShare }
 
 // round records the uses of the store since the running collection began.
 type round struct {
@@ -77,6 +81,7 @@ func newStore(inner blockstore.Store, settled func() error) *Store {
 		settled: settled,
 		leases:  make(map[*Lease]struct{}),
 		roots:   make(map[cid.Cid]int),
+		streams: make(map[*Stream]struct{}),
 		grace:   make(map[dag.Key]time.Time),
 		spared:  make(map[dag.Key]cid.Cid),
 		sparing: make(chan struct{}, 1),
@@ -199,9 +204,7 @@ func (s *Store) Hold(root cid.Cid) (drop func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.roots[root]++
-	if s.round != nil {
-		s.round.fresh[root] = struct{}{}
-	}
+	s.noteHeld(root)
 	return sync.OnceFunc(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -212,15 +215,26 @@ func (s *Store) Hold(root cid.Cid) (drop func()) {
 	})
 }
 
+// noteHeld has a running collection mark all blocks below root. It is called with mu held.
+func (s *Store) noteHeld(root cid.Cid) {
+	if s.round != nil {
+		s.round.fresh[root] = struct{}{}
+	}
+}
+
 // holds reports whether a running call holds root.
 func (s *Store) holds(root cid.Cid) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for r := range s.streams {
+		if r.root == root {
+			return true
+		}
+	}
 	return s.roots[root] > 0
 }
 
-// begin starts a collection and returns the roots that are held. If one runs already
-// it returns that.
+// begin starts a collection and returns the roots that it must keep whole. If one runs already it returns that.
 func (s *Store) begin(why collection) (held []cid.Cid, running *round) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,6 +244,11 @@ func (s *Store) begin(why collection) (held []cid.Cid, running *round) {
 	s.round = &round{why: why, noted: make(map[dag.Key]struct{}), fresh: make(map[cid.Cid]struct{}), ended: make(chan struct{})}
 	for c := range s.roots {
 		held = append(held, c)
+	}
+	if !why.evicts() {
+		for r := range s.streams {
+			held = append(held, r.root)
+		}
 	}
 	return held, nil
 }
@@ -294,7 +313,7 @@ func (s *Store) inUse(key dag.Key) bool {
 	if _, ok := s.round.noted[key]; ok {
 		return true
 	}
-	if (s.round.why == forRoom || s.round.why == ofRoot) && s.inGrace(key) { // the other kinds are explicit requests to remove it
+	if (s.round.why.evicts() || s.round.why == ofRoot) && s.inGrace(key) { // the other kinds are explicit requests to remove it
 		return true
 	}
 	for l := range s.leases {
