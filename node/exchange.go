@@ -25,6 +25,7 @@ func (n *Node) openExchange(ctx context.Context, o Options) error {
 	x.StoreCopies, x.Copier = n.disk != nil, n.files
 	x.Finder = n.attachments.Finder(n.holders)
 	x.OnFault, x.Score, x.Ban = judge.Report, judge.Score, judge.Corrupt
+	x.OnSend = n.holders.Sending
 	x.Limits, x.LimitLAN, x.Logger = o.Limits, o.LimitLAN, o.Logger
 
 	// Add the delegated routers, and the parts that depend on settings.

@@ -17,7 +17,9 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
+	"github.com/p2pnode/p2pnode/unixfs"
 )
 
 // wakingStore answers no Get before a given time.
@@ -100,4 +102,18 @@ func TestTicketAfterMove(t *testing.T) {
 	if !bytes.Equal(read(t, t.Context(), receiver, s.Cid), data) {
 		t.Error("got another file")
 	}
+}
+
+// More downloads run than search for holders at a time. The last one joins its swarm all the same.
+func TestEachOfManyDownloadsBecomesHolder(t *testing.T) {
+	t.Parallel()
+	hub := online(t, node.Options{})
+	maker, receiver := online(t, node.Options{Bootstrap: hub.Addrs()}), online(t, node.Options{Bootstrap: hub.Addrs()})
+	var last string
+	for i := range 20 {
+		last = shared(t, maker, randomBytes(byte(i), 1000), node.ShareOptions{})
+		root := must.Get(receiver.OpenTicket(t.Context(), last)).Cid
+		defer must.Get(receiver.OpenFile(t.Context(), unixfs.Path{Root: root})).Close()
+	}
+	awaitHolder(t, hub, receiver, last)
 }

@@ -157,8 +157,8 @@ func (n *Node) receive(ctx context.Context, t ticket.Ticket) error {
 }
 
 // Part keeps seeding before Close, after a fetch by ticket. If other receivers still fetch from this node, it calls
-// stays and returns when they finish or leave, or ctx ends. It waits as long as the node has run, up to a minute; or
-// until they have stalled for ten minutes if the issuer has left, since this node may be their only source.
+// stays and returns when they finish or leave, or ctx ends. It waits as long as the node has run, up to a minute. If
+// the issuer has left, this node may be their only source, and waits until they have taken nothing for a minute.
 func (n *Node) Part(ctx context.Context, root cid.Cid, stays func()) {
 	if n.host == nil {
 		return

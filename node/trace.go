@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/tracing"
@@ -23,9 +24,23 @@ func (n *Node) openTracer(o Options) (err error) {
 // traceExchange returns o with searches and served blocks traced.
 func (n *Node) traceExchange(o exchange.Options) exchange.Options {
 	if n.tracer != nil {
-		o.Finder, o.OnSend = n.tracer.Finder(o.Finder), n.tracer.Sending
+		o.Finder, o.OnSend = n.tracer.Finder(o.Finder), observeBoth(o.OnSend, n.tracer.Sending)
 		stop := n.tracer.Connect(n.host)
 		n.closers = append(n.closers, func() error { stop(); return nil })
 	}
 	return o
+}
+
+// observeBoth returns an observer that calls two others.
+func observeBoth(first, second exchange.SendObserver) exchange.SendObserver {
+	return func(to peer.ID, c cid.Cid, size int) func() {
+		ends := []func(){first(to, c, size), second(to, c, size)}
+		return func() {
+			for _, end := range ends {
+				if end != nil {
+					end()
+				}
+			}
+		}
+	}
 }

@@ -184,3 +184,18 @@ func TestPolicyFetchesAndOutlastsARestart(t *testing.T) {
 		}
 	})
 }
+
+// A member fetches a film, and meanwhile a whole album.
+func TestAdmissionOutlastsManyOthers(t *testing.T) {
+	withDevices(t, func(t *testing.T, owner, member, _ *device) {
+		film := owner.list(owner.add(1, leafSize))
+		member.ask(owner, greeting, film.root.Bytes())
+		synctest.Sleep(time.Second)
+		for i := range uint64(600) {
+			member.ask(owner, greeting, owner.list(owner.add(2, leafSize+i)).root.Bytes())
+		}
+		if !owner.MayServe(member.host.ID(), film.leaf) {
+			t.Error("the film is no longer served")
+		}
+	})
+}

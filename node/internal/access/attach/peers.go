@@ -36,16 +36,13 @@ const (
 	greetingsMax = 16
 	// answersPerPeerMax is how many greetings of one peer are answered at a time.
 	answersPerPeerMax = 32
-	// grantsPerPeerMax limits the attachments to which a peer is admitted at a time. The oldest grant is
-	// dropped first.
-	grantsPerPeerMax = 512
 )
 
-// A grant admits a connected peer to an attachment.
+// A grant admits a connected peer to an attachment. Only a member gets one, and only for a listed attachment, so the
+// listings bound their number.
 type grant struct {
-	doc   commit.ID // of which the peer is a member
-	since time.Time
-	flow  flow
+	doc  commit.ID // of which the peer is a member
+	flow flow
 }
 
 // flow is a set of directions in which blocks may go.
@@ -149,23 +146,10 @@ func (s *Set) grant(epoch uint64, root cid.Cid, peers map[peer.ID]flow, members 
 		} else {
 			f |= before
 		}
-		s.grants[p][scope] = grant{doc, time.Now(), f}
-		if len(s.grants[p]) > grantsPerPeerMax {
-			delete(s.grants[p], oldest(s.grants[p]))
-		}
+		s.grants[p][scope] = grant{doc, f}
 		admitted = append(admitted, p)
 	}
 	return admitted, true
-}
-
-func oldest(grants map[access.Scope]grant) (found access.Scope) {
-	since := time.Now()
-	for scope, g := range grants {
-		if !g.since.After(since) {
-			found, since = scope, g.since
-		}
-	}
-	return found
 }
 
 // suspend ends the grants by a document at once, and renews in the background those that still hold. mu is held.

@@ -40,7 +40,7 @@ type Client struct {
 	sources Sources
 	log     *slog.Logger
 
-	turn     chan struct{} // holds a token during the requests of a batch; guards the following fields
+	asking   chan struct{} // holds a token during the requests of a batch; guards the following fields
 	failed   []peer.ID
 	silences map[peer.ID]int // see silencesMax
 
@@ -48,16 +48,16 @@ type Client struct {
 	next *batch
 }
 
-// A batch joins the calls that wait for their turn. A sharded folder has thousands of small nodes, which would otherwise
+// A batch joins the calls that wait for an earlier batch. A sharded folder has thousands of small nodes, which would otherwise
 // take a round trip each.
 type batch struct {
 	cids  []cid.Cid
-	found map[cid.Cid]unixfs.Link // nil before its turn
+	found map[cid.Cid]unixfs.Link // nil before it is asked
 }
 
 // NewClient returns a client that calls its sources from one goroutine at a time.
 func NewClient(h host.Host, sources Sources, log *slog.Logger) *Client {
-	return &Client{host: h, sources: sources, log: log, turn: make(chan struct{}, 1), silences: make(map[peer.ID]int), next: new(batch)}
+	return &Client{host: h, sources: sources, log: log, asking: make(chan struct{}, 1), silences: make(map[peer.ID]int), next: new(batch)}
 }
 
 // Describe returns the files of one block among cids, as far as peers prove them. The caller fetches the other blocks,
@@ -71,8 +71,8 @@ func (c *Client) Describe(ctx context.Context, cids []cid.Cid) map[cid.Cid]unixf
 	b.cids = append(b.cids, cids...)
 	c.mu.Unlock()
 
-	c.turn <- struct{}{}
-	defer func() { <-c.turn }()
+	c.asking <- struct{}{}
+	defer func() { <-c.asking }()
 	if b.found == nil {
 		c.mu.Lock()
 		c.next = new(batch)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -126,5 +127,35 @@ func TestRequestsBuyLimitedHashing(t *testing.T) {
 		if took := time.Since(began); took < time.Second {
 			t.Errorf("twice the burst was hashed in %s, want a second or more", took)
 		}
+	})
+}
+
+// slowStore takes a while for each block.
+type slowStore struct{ block.Getter }
+
+func (s slowStore) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	<-time.After(10 * time.Millisecond)
+	return s.Getter.Get(ctx, c)
+}
+
+func TestRequestsBeyondTheLimitWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := must.Get(mocknet.FullMeshConnected(2))
+		defer net.Close()
+		hosts, file, store := net.Hosts(), blockOf(fileOf(1000)), blockstore.NewMem()
+		must.Succeed(t, store.Put(t.Context(), file))
+		server := Server{Life: new(lifetime.Lifetime), Host: hosts[0], Store: slowStore{store}, MayServe: func(peer.ID, cid.Cid) bool { return true }}
+		defer server.Attach()()
+
+		var listings sync.WaitGroup
+		for i := range 5 * streamsPerPeerMax {
+			listings.Go(func() {
+				client := NewClient(hosts[1], sources{peers: []peer.ID{hosts[0].ID()}}, slog.Default())
+				if len(client.Describe(t.Context(), []cid.Cid{file.Cid()})) == 0 {
+					t.Errorf("listing %d has to fetch the file", i)
+				}
+			})
+		}
+		listings.Wait()
 	})
 }

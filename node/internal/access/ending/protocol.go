@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -18,6 +17,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/node/internal/access/internal/perpeer"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -31,7 +31,7 @@ const (
 	cidSizeMax = 36
 	// answerTime is how long a peer may be silent, besides the delays of the path.
 	answerTime = 10 * time.Second
-	// streamsPerPeerMax is how many requests of one peer may wait for their answers.
+	// streamsPerPeerMax is how many requests of one peer are answered at a time. Others wait unread.
 	streamsPerPeerMax = 4
 
 	// A few bytes of a request cost the reading and hashing of a whole block. hashRateMax bounds that work for all peers
@@ -47,19 +47,16 @@ type Server struct {
 	Store    block.Getter
 	MayServe func(peer.ID, cid.Cid) bool
 
-	// reading admits one block at a time, so the streams take turns.
+	// reading admits one block at a time, so the streams alternate.
 	reading *semaphore.Weighted
 	work    *rate.Limiter
-
-	mu      sync.Mutex // guards the following field
-	streams map[peer.ID]int
+	streams perpeer.Slots
 }
 
 // Attach answers requests until detach is called.
 func (s *Server) Attach() (detach func()) {
 	s.reading = semaphore.NewWeighted(1)
 	s.work = rate.NewLimiter(hashRateMax, hashRateMax)
-	s.streams = make(map[peer.ID]int)
 	s.Host.SetStreamHandler(Protocol, func(stream network.Stream) {
 		if s.answer(stream) != nil {
 			_ = stream.Reset()
@@ -77,14 +74,15 @@ func (s *Server) answer(stream network.Stream) error {
 	}
 	defer call.End(nil)
 	from := stream.Conn().RemotePeer()
-	defer s.count(from, -1)
-	if s.count(from, 1) > streamsPerPeerMax {
-		return errors.New("too many concurrent requests")
-	}
-
 	ctx, cancel := netpath.WithTimeout(ctx, s.Host, from, answerTime)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = stream.Reset() })()
+	release, err := s.streams.Acquire(ctx, from, streamsPerPeerMax)
+	if err != nil {
+		return err
+	}
+	defer release()
+
 	request, err := io.ReadAll(io.LimitReader(stream, cidsMax*cidSizeMax))
 	if err != nil {
 		return err
@@ -121,16 +119,6 @@ func (s *Server) endingFor(ctx context.Context, to peer.ID, c cid.Cid) []byte {
 	}
 	s.work.ReserveN(time.Now(), b.Size()) // the next lookup waits for it
 	return encode(b.RawData())
-}
-
-func (s *Server) count(from peer.ID, change int) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.streams[from] += change
-	if s.streams[from] == 0 {
-		delete(s.streams, from)
-	}
-	return s.streams[from]
 }
 
 // request asks a connected peer about at most cidsMax blocks, and adds the files among them to found.

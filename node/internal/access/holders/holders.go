@@ -96,9 +96,10 @@ type Holders struct {
 	waits    *outage.Waits // nil when offline
 	began    time.Time
 	salt     string        // of decoys
-	meetings chan struct{} // a token for each running rendezvous
+	meetings chan struct{} // a token for each running search for other holders
 	proving  sync.Map      // of *runningProof, by proofKey
 	written  receiptLog
+	uploads  uploads
 
 	loading   sync.Once
 	receiving sync.Mutex    // held while received tickets are written
@@ -113,22 +114,22 @@ type Holders struct {
 	reading  map[access.Scope]int                 // running Readers, by the ticket that they began with
 	sharing  shareIndex
 	sought   map[cid.Cid]int // running public reads of hidden blocks
-	vouching map[peer.ID]*vouchQueue
-	news     chan struct{} // closed and replaced when a ticket ends, or its head or sources change
+	news     chan struct{}   // closed and replaced when a ticket ends, or its head or sources change
 }
 
 // Open reads the received tickets from the state, and has o.Blocks consult the tickets.
 func Open(ctx context.Context, o Options) (*Holders, error) {
 	h := &Holders{o: o, began: time.Now(), salt: rand.Text(), meetings: make(chan struct{}, meetingsMax), ring: newKeyring(),
 		grants: make(map[peer.ID]map[access.Scope]*holder), sessions: make(map[*session]struct{}),
-		reading: make(map[access.Scope]int), sought: make(map[cid.Cid]int), vouching: make(map[peer.ID]*vouchQueue), news: make(chan struct{})}
+		reading: make(map[access.Scope]int), sought: make(map[cid.Cid]int), news: make(chan struct{})}
 	h.proofs = &reqresp.Protocol{Life: o.Life, RequestSize: 1 + sha256.Size, AnswerSize: sha256.Size,
 		Timeout: proofTime, AnswersPerPeerMax: answersPerPeerMax}
 	h.heads = &reqresp.Protocol{Life: o.Life, RequestSize: headRequestSize, AnswerSize: headAnswerSize,
-		Timeout: headWait + proofTime, AnswersPerPeerMax: followedPerPeerMax}
-	h.receipts = &reqresp.Protocol{Life: o.Life, RequestSize: receiptSize, AnswerSize: 1, Timeout: proofTime, AnswersPerPeerMax: followedPerPeerMax}
+		Timeout: headWait + proofTime, AnswersPerPeerMax: followedPerPeerMax, AsksPerPeerMax: followedPerPeerMax}
+	h.receipts = &reqresp.Protocol{Life: o.Life, RequestSize: receiptSize, AnswerSize: 1,
+		Timeout: proofTime, AnswersPerPeerMax: followedPerPeerMax, AsksPerPeerMax: answersPerPeerMax}
 	h.vouches = &reqresp.Protocol{Life: o.Life, RequestSize: vouchBatch * paddedCIDSize, AnswerSize: vouchBatch,
-		Timeout: proofTime, AnswersPerPeerMax: 2 * vouchesMax} // cancelled requests count until their resets arrive
+		Timeout: proofTime, AnswersPerPeerMax: 2 * vouchesMax}
 	if err := h.loadReceived(ctx); err != nil {
 		return nil, err
 	}

@@ -157,15 +157,13 @@ func (h *Holders) keepProving(ctx context.Context, s *session) {
 		return
 	}
 
-	var first sync.WaitGroup
-	var later errgroup.Group
-	later.SetLimit(proofsMax)
+	var proofs sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
-	defer func() { cancel(); _ = identified.Close(); first.Wait(); _ = later.Wait() }() // neither fails
-	proven := h.followed(t) && !s.follows.Load()                                        // a version may take hundreds of sessions
+	defer func() { cancel(); _ = identified.Close(); proofs.Wait() }() // it never fails
+	proven := h.followed(t) && !s.follows.Load()                       // a version may take hundreds of sessions
 
 	// The first proofs go to the issuer and the connected peers, unless a follower's session keeps the proofs already.
-	first.Go(func() {
+	proofs.Go(func() {
 		if !t.issued && !proven {
 			h.consultIssuer(ctx, t)
 		}
@@ -173,10 +171,14 @@ func (h *Holders) keepProving(ctx context.Context, s *session) {
 		h.Reconsider()
 	})
 	if !proven {
-		first.Go(func() { h.proveToConnected(ctx, t) })
+		proofs.Go(func() { h.proveToConnected(ctx, t) })
 	}
 
 	// Later proofs go to the peers that connect.
+	later := newNewcomers(h.connected)
+	proofs.Go(func() {
+		later.run(ctx, func(p peer.ID) { _ = h.prove(ctx, p, t) }) // most peers are no holders
+	})
 	var expiry <-chan time.Time
 	if !t.Expires.IsZero() {
 		expiry = time.After(time.Until(t.Expires))
@@ -185,7 +187,7 @@ func (h *Holders) keepProving(ctx context.Context, s *session) {
 		select {
 		case e := <-identified.Out():
 			if e := e.(event.EvtPeerIdentificationCompleted); slices.Contains(e.Protocols, protocolID) {
-				later.TryGo(func() error { _ = h.prove(ctx, e.Peer, t); return nil }) // a search finds the rest
+				later.add(e.Peer)
 			}
 		case <-expiry:
 			s.end(ticket.ErrExpired)

@@ -11,7 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multihash"
 	"github.com/multiformats/go-multistream"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/node/internal/access"
 )
@@ -25,7 +24,7 @@ const vouchProtocolID = "/p2pnode/vouch/1"
 const (
 	// vouchBatch is the number of CIDs in a request, about one window of read-ahead.
 	vouchBatch = 32
-	// vouchesMax limits this node's running requests to one peer. libp2p allows a peer 64 streams of a protocol.
+	// vouchesMax limits this node's running requests to one peer.
 	vouchesMax = 32
 )
 
@@ -53,39 +52,8 @@ func (h *Holders) servesInPublic(ctx context.Context, p peer.ID, c cid.Cid) bool
 	return err == nil
 }
 
-// A vouchQueue holds the requests to one peer, so that a silent peer delays no other's.
-type vouchQueue struct {
-	running  *semaphore.Weighted
-	requests int // running or waiting; guarded by Holders.mu
-}
-
-func (h *Holders) joinVouchQueue(p peer.ID) (queue *vouchQueue, leave func()) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.vouching[p] == nil {
-		h.vouching[p] = &vouchQueue{running: semaphore.NewWeighted(vouchesMax)}
-	}
-	queue = h.vouching[p]
-	queue.requests++
-	return queue, func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		queue.requests--
-		if queue.requests == 0 {
-			delete(h.vouching, p)
-		}
-	}
-}
-
 // vouchedBy returns those of up to vouchBatch blocks that are public at a peer.
 func (h *Holders) vouchedBy(ctx context.Context, p peer.ID, cids []cid.Cid) (public []cid.Cid, _ error) {
-	queue, leave := h.joinVouchQueue(p)
-	defer leave()
-	if err := queue.running.Acquire(ctx, 1); err != nil {
-		return nil, err
-	}
-	defer queue.running.Release(1)
-
 	request := make([]byte, vouchBatch*paddedCIDSize)
 	for i, c := range cids {
 		copy(request[i*paddedCIDSize:][:paddedCIDSize], c.Bytes())

@@ -75,8 +75,8 @@ func requestFor(cids []cid.Cid, from, to peer.ID) []byte {
 	return request
 }
 
-// challengeIfDue queues a challenge, unless one is under way or has just failed. If the queue is full, the CID stays
-// withheld until the exchange tries again. mu is held.
+// challengeIfDue queues a challenge, unless one is under way or has just failed. If the queue is full, the CID waits
+// until the exchange tries again. mu is held.
 func (s *Screen) challengeIfDue(p peer.ID, n *neighbour, q *question) {
 	switch age := time.Since(q.failedAt); {
 	case len(n.queue) == queueMax:

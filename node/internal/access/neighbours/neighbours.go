@@ -114,10 +114,10 @@ type question struct {
 type questionState uint8
 
 const (
-	unasked  questionState = iota
-	asking                 // a challenge is under way, and fetches wait for it
-	failed                 // the last challenge has brought no proof
-	reasking               // a challenge is under way soon after a failed one
+	unasked  questionState = iota // it waits for room in the queue, and so do fetches
+	asking                        // a challenge is under way, and fetches wait for it
+	failed                        // the last challenge has brought no proof
+	reasking                      // a challenge is under way soon after a failed one
 )
 
 // New returns a screen that trusts no peer yet.
@@ -189,7 +189,7 @@ func (s *Screen) Clearance(p peer.ID, c cid.Cid) exchange.Clearance {
 	for id, above := range s.lineage.from(c) {
 		q := n.question(id, above)
 		s.challengeIfDue(p, n, q)
-		if q.state == asking {
+		if q.state == unasked || q.state == asking {
 			clearance = exchange.Pending
 		}
 	}

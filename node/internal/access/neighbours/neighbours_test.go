@@ -6,10 +6,12 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -19,6 +21,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
@@ -168,6 +171,39 @@ func TestIndexIsRenewed(t *testing.T) {
 		synctest.Wait()
 		if !has(injected) || has(removed) {
 			t.Error("the index is not renewed")
+		}
+	})
+}
+
+// A fetch gives up on a CID that is withheld from all peers, so one that has not been challenged yet must be pending.
+func TestQuestionsBeyondTheQueueWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var blocks []block.Block
+		for i := range 3 * queueMax {
+			blocks = append(blocks, blockOf(fmt.Sprint(i)))
+		}
+		hosts := connected(t, 2)
+		ann, bob := screenOn(t, hosts[0], storeWith(t)), screenOn(t, hosts[1], storeWith(t, blocks...))
+		bob.stored.o.Blocks = func(ctx context.Context) iter.Seq2[cid.Cid, error] {
+			<-time.After(time.Second) // the first answer waits for this
+			return bob.o.Blocks(ctx)
+		}
+
+		for i, b := range blocks {
+			if got := ann.Clearance(hosts[1].ID(), b.Cid()); got != exchange.Pending {
+				t.Fatalf("CID %d: clearance %v, want Pending", i, got)
+			}
+		}
+		for range 3 { // the exchange asks again while it seeks a block
+			synctest.Sleep(2 * time.Second)
+			for _, b := range blocks {
+				ann.Clearance(hosts[1].ID(), b.Cid())
+			}
+		}
+		for i, b := range blocks {
+			if !ann.Clearance(hosts[1].ID(), b.Cid()).Allows() {
+				t.Fatalf("CID %d is not proven", i)
+			}
 		}
 	})
 }

@@ -116,6 +116,7 @@ type Book struct {
 	unsaved map[ds.Key]Receiver // noted, and not on disk yet
 	ended   map[cid.Cid]bool    // the shares that Run has to review; cid.Undef stands for all
 	debts   map[peer.ID]*debt   // of Run
+	crowded bool                // a receiver waits for room in debts
 	heard   map[sign]bool
 }
 

@@ -3,7 +3,11 @@ package receivers
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +18,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/test"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
+	"github.com/multiformats/go-multihash"
 
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -119,5 +125,39 @@ func TestRefusedReceiverIsOwedButNotReported(t *testing.T) {
 		if untold, owed := must.Get(b.Untold(t.Context(), nil)), must.Get(b.allOwed(t.Context(), nil)); len(untold) > 0 || len(owed) != 1 {
 			t.Errorf("%d are reported and %d owed, want 0 and 1", len(untold), len(owed))
 		}
+	}
+}
+
+func TestDebtsBeyondTheLimitWait(t *testing.T) {
+	testbed.Long(t)
+	i := newIssuer(t)
+	var list []Receiver
+	for n := range debtsMax + 5 {
+		id := peer.ID(must.Get(multihash.Sum(fmt.Append(nil, n), multihash.SHA2_256, -1)))
+		list = append(list, Receiver{Root: i.root, Ticket: fmt.Sprint(n / perTicketMax), Peer: id, Issuer: i.host.ID()})
+		i.ended[list[n].Ticket] = time.Now()
+	}
+	must.Succeed(t, i.write(t.Context(), list), i.catchUp(t.Context(), i.host))
+
+	var told []Receiver
+	for _, d := range i.debts {
+		told = slices.AppendSeq(told, maps.Values(d.notices))
+	}
+	must.Succeed(t, i.forget(t.Context(), told))
+	i.startAttempts(t.Context(), Line{Host: i.host}, nil) // it drops the settled debts
+	must.Succeed(t, i.catchUp(t.Context(), i.host))
+	if len(told) != debtsMax || len(i.debts) != 5 {
+		t.Errorf("%d receivers were sought at first, and then %d; want %d and 5", len(told), len(i.debts), debtsMax)
+	}
+}
+
+func TestReceiverBeyondTheUnsavedOnesIsReported(t *testing.T) {
+	i, log := newIssuer(t), new(strings.Builder)
+	i.o.Logger = slog.New(slog.NewTextHandler(log, nil))
+	for range unsavedMax + 1 {
+		i.note(t, "a")
+	}
+	if len(i.unsaved) != unsavedMax || strings.Count(log.String(), "cannot remember a receiver") != 1 {
+		t.Errorf("%d wait for the disk, and the log is %q", len(i.unsaved), log)
 	}
 }

@@ -31,7 +31,7 @@ const (
 	// attemptTime is how long Run dials a silent receiver, and dialsMax how many it dials at a time.
 	attemptTime = 30 * time.Second
 	dialsMax    = 16
-	// debtsMax is how many receivers Run seeks at a time. Others are taken up by the daily review, or when these are told.
+	// debtsMax is how many receivers Run seeks at a time. Others are taken up when half of these are settled.
 	debtsMax = 1 << 14
 	// The pause between two attempts is the time since the withdrawal divided by pauseShare, within these bounds. A dial of
 	// an outsider joins the public network, so those are rarer.
@@ -258,6 +258,7 @@ func (b *Book) catchUp(ctx context.Context, h host.Host) error {
 func (b *Book) addDebt(r Receiver) {
 	d := b.debts[r.Peer]
 	if d == nil && len(b.debts) >= debtsMax {
+		b.crowded = true
 		return
 	}
 	if d == nil {
@@ -326,6 +327,11 @@ func (b *Book) startAttempts(ctx context.Context, l Line, tasks *sync.WaitGroup)
 			d.state = idle
 			notify.Send(b.wake)
 		})
+	}
+
+	if b.crowded && len(b.debts) <= debtsMax/2 {
+		b.crowded, b.ended[cid.Undef] = false, true
+		notify.Send(b.wake)
 	}
 	return next
 }

@@ -2,10 +2,11 @@
 // protocols for tickets, attachments and web links share its timeout and its limit per peer. Start at [Protocol].
 //
 // Invariant: a request that cannot be handled gets a stream reset, so a busy or closing node is never mistaken
-// for one that refuses.
+// for one that refuses. A node's own requests wait rather than exceed the peer's limit.
 package reqresp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -20,14 +21,20 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/node/internal/access/internal/perpeer"
 )
 
-// Protocol holds the bounds of an exchange. All fields are required. It is safe for concurrent use.
+// Protocol holds the bounds of an exchange. All fields but AsksPerPeerMax are required. It is safe for concurrent use.
 type Protocol struct {
 	Life                    *lifetime.Lifetime // ends the answers, and waits for them
 	RequestSize, AnswerSize int                // bytes
 	Timeout                 time.Duration      // of the peer's part; the path's time is added
 	AnswersPerPeerMax       int                // at a time, across all handlers
+	// AsksPerPeerMax is how many requests to one peer run at a time. libp2p allows a peer 64 streams of most protocols.
+	// Default: half of AnswersPerPeerMax, since a cancelled request counts at the peer until its reset arrives.
+	AsksPerPeerMax int
+
+	asking perpeer.Slots
 
 	mu        sync.Mutex // guards the following field
 	answering map[peer.ID]int
@@ -36,8 +43,15 @@ type Protocol struct {
 // A Responder returns the answer to the request on a stream. Its context ends with Life, not with Timeout.
 type Responder func(ctx context.Context, s network.Stream, request []byte) []byte
 
-// Ask sends a request and returns the answer. It uses a limited relay too, and never dials.
+// Ask sends a request and returns the answer. It uses a limited relay too, and never dials. Its timeout begins
+// after the wait for earlier requests to the peer.
 func (p *Protocol) Ask(ctx context.Context, h host.Host, to peer.ID, id protocol.ID, request []byte) ([]byte, error) {
+	release, err := p.asking.Acquire(ctx, to, cmp.Or(p.AsksPerPeerMax, p.AnswersPerPeerMax/2))
+	if err != nil {
+		return nil, netpath.Err(ctx, err)
+	}
+	defer release()
+
 	ctx, cancel := netpath.WithTimeout(ctx, h, to, p.Timeout)
 	defer cancel()
 	s, err := h.NewStream(network.WithAllowLimitedConn(network.WithNoDial(ctx, string(id)), string(id)), to, id)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -143,4 +144,16 @@ func TestFormat1SharesAreLegacy(t *testing.T) {
 			t.Errorf("got %+v, %v", s, err)
 		}
 	}
+}
+
+func TestTicketBeyondTheLimitIsRefused(t *testing.T) {
+	r := open(t, nil)
+	var issued []ticket.Secret
+	for range 256 {
+		issued = append(issued, r.issue(share.Ticket{}))
+	}
+	if _, err := r.Issue(t.Context(), share.Share{Cid: r.root}, share.Ticket{}); err == nil || !strings.Contains(err.Error(), "limit of 256 tickets") {
+		t.Errorf("a further ticket: %v", err)
+	}
+	r.expect("at the limit", issued...)
 }
