@@ -79,7 +79,7 @@ func ClearBackoff(h host.Host, p peer.ID) {
 	}
 }
 
-// AsideTime bounds a dial by Aside that only tests a path.
+// AsideTime is how long a dial by Aside may take on a quick path.
 const AsideTime = 3 * time.Second
 
 // Aside makes a connection that the host does not learn of. The error is errors.ErrUnsupported if no transport can dial

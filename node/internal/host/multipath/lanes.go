@@ -33,8 +33,6 @@ const (
 	quicLanesMax = 20
 	// dialRateMax is how many lanes a second all peers together can have this host dial, after a burst.
 	dialRateMax = 1
-	// A request may take dialTime and the time of its path, and a dial twice as long.
-	dialTime = 3 * time.Second
 	// A connection is idle if it moves less than idleSize bytes, which covers its keepalives, in idleTime, or on a
 	// long path in the time of a slow start.
 	idleTime = 10 * time.Second
@@ -94,8 +92,9 @@ type lanes struct {
 	tasks sync.WaitGroup
 }
 
+// timeout returns how long a request may take. A dial may take twice as long.
 func (l *lanes) timeout(main network.Conn) time.Duration {
-	return netpath.OfConn(l.host, main).Timeout(dialTime)
+	return netpath.OfConn(l.host, main).Timeout(redial.AsideTime)
 }
 
 // offered reports whether the peer of a connection accepts lanes.
