@@ -128,9 +128,10 @@ type link struct {
 	stage    stage
 	sent     time.Time
 	deadline time.Time
-	routine  bool  // nobody waits for the probe, so an outage does not end the connection
-	fresh    bool  // the answer to its probe puts the older connections in doubt
-	rival    *link // the newer connection that has put it in doubt
+	delay    time.Duration // the longest Delay during the probe
+	routine  bool          // nobody waits for the probe, so an outage does not end the connection
+	fresh    bool          // the answer to its probe puts the older connections in doubt
+	rival    *link         // the newer connection that has put it in doubt
 }
 
 func (l *link) isProbed() bool { return l.stage != unprobed && l.stage != dead }
@@ -215,10 +216,8 @@ func (m *Machine) read(conns []Conn) {
 		l.Conn, l.alive = c, latest(l.alive, c.Heard)
 		open = append(open, l)
 
-		// Of a fresh connection only the answer counts, for as long as that may come.
-		moved := l.isProbed() && (l.Moved || l.alive.After(l.sent))
-		if moved && (!l.fresh || m.due(l.deadline)) {
-			m.revive(l)
+		if l.isProbed() {
+			m.review(l)
 		}
 	}
 
@@ -233,6 +232,22 @@ func (m *Machine) read(conns []Conn) {
 		m.stop(l)
 	}
 	m.links = open
+}
+
+// review applies a new reading to a running probe.
+func (m *Machine) review(l *link) {
+	// Only acknowledgements lengthen a round trip, so the path works, and the answer waits in the same growing queue.
+	if l.Delay > l.delay {
+		l.deadline, l.delay = l.deadline.Add(l.Delay-l.delay), l.Delay
+	}
+
+	switch {
+	case l.fresh && !m.due(l.deadline): // only its answer counts, for as long as that may come
+	case l.alive.After(l.sent):
+		m.acquit(l, l.alive)
+	case l.Moved:
+		m.acquit(l, m.now)
+	}
 }
 
 func (m *Machine) expect() {
@@ -257,9 +272,9 @@ func (m *Machine) handle(l *link, kind EventKind) {
 		if l.fresh {
 			m.doubt(l)
 		}
-		m.revive(l)
+		m.acquit(l, m.now)
 	case Refused:
-		m.revive(l)
+		m.acquit(l, m.now)
 	case Confirmed:
 		if l.stage != confirming { // its reading has just shown life
 			return
@@ -341,16 +356,17 @@ func (m *Machine) probe(l *link, limit time.Duration) {
 	}
 	switch deadline := m.now.Add(limit); {
 	case l.stage == unprobed:
-		l.stage, l.sent, l.deadline = waiting, m.now, deadline
+		l.stage, l.sent, l.deadline, l.delay = waiting, m.now, deadline, l.Delay
 		m.do(Probe, l)
 	case deadline.Before(l.deadline):
 		l.deadline = deadline
 	}
 }
 
-func (m *Machine) revive(l *link) {
+// acquit ends the probe of a connection that was alive at a time.
+func (m *Machine) acquit(l *link, alive time.Time) {
 	m.stop(l)
-	l.alive, l.rival = m.now, nil
+	l.alive, l.rival = alive, nil
 }
 
 func (m *Machine) condemn(l *link) {

@@ -86,6 +86,13 @@ func TestVerdicts(t *testing.T) {
 		{"a wait", plain, expect, "10s probe a, 14s dead a"},
 		{"a wait on a full line", Conn{ID: "a", Delay: 8 * time.Second}, expect, "10s probe a, 22s dead a"},
 		{"a wait on a long line", Conn{ID: "a", MinRTT: time.Second}, expect, "10s probe a, 30s dead a"},
+		{"a queue that fills meanwhile", plain, func(s *script) { expect(s); s.conns[0].Delay = 8 * time.Second }, "10s probe a, 22s dead a"},
+		{"a last byte during the probe", plain, func(s *script) {
+			expect(s)
+			s.conns[0].Heard, s.conns[0].Moved = s.now.Add(time.Second), true
+			s.until(14).conns[0].Moved = false
+			s.tell(Expect, "")
+		}, "10s probe a, 14s probe a, 18s dead a"},
 		{"data instead of the answer", plain, func(s *script) { expect(s); s.conns[0].Moved = true }, "10s probe a"},
 		{"a ping without an answer", pinged, func(*script) {}, "31s probe a, 41s dead a"},
 		{"a wait during that probe", pinged, func(s *script) { s.until(32).tell(Expect, "") }, "31s probe a, 36s dead a"},
