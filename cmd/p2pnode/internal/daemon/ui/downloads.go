@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
@@ -25,8 +27,8 @@ const (
 	senderWait = time.Hour
 )
 
-// downloads fetches content into the node's store, from where the browser saves it. A download pins nothing,
-// so that it takes no lasting room; its blocks are held until it leaves the list.
+// downloads fetches content into the node's store, from where the browser saves it. A download's blocks are
+// held until it leaves the list. downloads_kept.go has those that outlast a restart.
 type downloads struct {
 	node    *node.Node
 	running sync.WaitGroup
@@ -38,11 +40,13 @@ type downloads struct {
 
 type download struct {
 	status
-	path     unixfs.Path
-	patience redial.Patience
-	cancel   context.CancelFunc
-	ended    chan struct{}
-	tree     *node.Tree // nil before the root has arrived, and after the end
+	path      unixfs.Path
+	hasTicket bool
+	root      cid.Cid // at the end of path, once that is known
+	patience  redial.Patience
+	cancel    context.CancelFunc
+	ended     chan struct{}
+	tree      *node.Tree // nil before the root has arrived, and after the end
 }
 
 // status is a download as the page sees it.
@@ -105,7 +109,7 @@ func (d *downloads) add(ctx context.Context, in struct{ Text string }) (added, e
 		patience.Resumed = true // wait for a sender that is offline from the start, too
 	}
 
-	return added{}, d.start(ctx, p, patience, s)
+	return added{}, d.start(ctx, download{status: s, path: p, hasTicket: ticket.Is(text), patience: patience})
 }
 
 // retry starts a download again. The node still knows its ticket.
@@ -118,30 +122,30 @@ func (d *downloads) retry(ctx context.Context, in struct{ Ref string }) (struct{
 	}
 	x := *d.all[i]
 	d.mu.Unlock()
-	return struct{}{}, d.start(ctx, x.path, x.patience, x.status)
+	return struct{}{}, d.start(ctx, x)
 }
 
 // start lists a download and runs it beyond the end of the request. It replaces an entry with the same Ref, unless that
 // is complete.
-func (d *downloads) start(ctx context.Context, p unixfs.Path, patience redial.Patience, s status) error {
+func (d *downloads) start(ctx context.Context, x download) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if i := d.index(s.Ref); i >= 0 && d.all[i].State == "complete" {
+	if i := d.index(x.Ref); i >= 0 && d.all[i].State == "complete" {
 		return nil
 	}
-	d.drop(s.Ref) // a new ticket for the same content may name another sender
+	d.drop(x.Ref) // a new ticket for the same content may name another sender
 	switch {
 	case d.closed:
 		return node.ErrClosed
-	case len(d.all) == downloadsMax:
+	case len(d.all) >= downloadsMax:
 		return refusal(fmt.Sprintf("the list has %d downloads", downloadsMax), "remove those that you have saved")
 	}
 
-	s.State, s.Error = string(redial.PeerAway), nil
-	x := &download{status: s, path: p, patience: patience, ended: make(chan struct{})}
-	ctx, x.cancel = context.WithCancel(redial.WithPatience(context.WithoutCancel(ctx), patience))
-	d.all = append(d.all, x)
-	d.running.Go(func() { d.run(ctx, x) })
+	x.State, x.Error = string(redial.PeerAway), nil
+	x.tree, x.ended = nil, make(chan struct{})
+	ctx, x.cancel = context.WithCancel(redial.WithPatience(context.WithoutCancel(ctx), x.patience))
+	d.all = append(d.all, &x)
+	d.running.Go(func() { d.run(ctx, &x) })
 	return nil
 }
 
@@ -150,6 +154,9 @@ func (d *downloads) run(ctx context.Context, x *download) {
 	defer close(x.ended)
 	defer d.node.Session(ctx).Hold(x.path.Root)()
 	err := d.fetch(ctx, x)
+	if err == nil {
+		err = d.keep(ctx, x)
+	}
 	d.mu.Lock()
 	x.tree = nil
 	x.State = "failed"
@@ -182,7 +189,7 @@ func (d *downloads) fetch(ctx context.Context, x *download) error {
 		return err
 	}
 	d.mu.Lock()
-	x.tree = tree
+	x.tree, x.root = tree, e.Cid
 	x.Folder = e.Type == unixfs.TypeDir
 	if !x.Folder {
 		x.Size = e.Size
@@ -242,6 +249,11 @@ func (d *downloads) remove(ctx context.Context, in struct{ Ref string }) (struct
 	d.mu.Unlock()
 	if x != nil {
 		<-x.ended // the node records an unfinished download as the fetch ends
+	}
+	if x != nil && x.root.Defined() {
+		if err := d.unpin(ctx, x.root); err != nil {
+			return struct{}{}, err
+		}
 	}
 	p, err := unixfs.ParsePath(in.Ref)
 	if err == nil && len(p.Segments) == 0 {

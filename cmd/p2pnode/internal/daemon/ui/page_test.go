@@ -198,7 +198,9 @@ func sendFolder(t *testing.T, from, to user) {
 	to.look("browse")
 	to.Press("Escape")
 	for pin, err := range to.node.Pins(t.Context()) {
-		t.Errorf("a download made a public pin: %+v, %v", pin, err)
+		if err != nil || !pin.Private {
+			t.Errorf("a download made a public pin: %+v, %v", pin, err)
+		}
 	}
 	for s, err := range from.node.Shares(t.Context()) {
 		if err != nil || s.Public || s.Legacy {

@@ -64,6 +64,7 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 
 	mux := http.NewServeMux()
 	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n}, inbox: in}
+	p.downloads.restore(context.Background())
 	uploads := &answers{token: token}
 	saves := &saves{node: n}
 	docs := documents{n, new(doccache.Cache)}

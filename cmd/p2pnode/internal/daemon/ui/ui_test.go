@@ -16,7 +16,7 @@ import (
 // below /api/ is the API's.
 func TestHandler(t *testing.T) {
 	api := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "api "+r.URL.Path) })
-	h, err := ui.New(nil, api, ui.Options{Token: "token"})
+	h, err := ui.New(newNode(t), api, ui.Options{Token: "token"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestHandler(t *testing.T) {
 }
 
 func TestRoutesNeedTokenOrKey(t *testing.T) {
-	page, err := ui.New(nil, http.NotFoundHandler(), ui.Options{Token: "token"})
+	page, err := ui.New(newNode(t), http.NotFoundHandler(), ui.Options{Token: "token"})
 	must.Succeed(t, err)
 	for _, route := range []string{"POST /ui/save", "POST /ui/describe", "POST /ui/qr", "POST /ui/secrets", "POST /ui/downloads/add", "POST /ui/downloads/ls",
 		"POST /ui/downloads/rm", "POST /ui/downloads/retry", "POST /ui/doc/outline", "POST /ui/doc/sync", "GET /save/KEY",
@@ -54,7 +54,7 @@ func TestRoutesNeedTokenOrKey(t *testing.T) {
 }
 
 func TestKeyWorksOnce(t *testing.T) {
-	page, err := ui.New(nil, http.NotFoundHandler(), ui.Options{Token: "secret"})
+	page, err := ui.New(newNode(t), http.NotFoundHandler(), ui.Options{Token: "secret"})
 	must.Succeed(t, err)
 	opens := func(link string) bool {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "/token", nil)
