@@ -453,3 +453,37 @@ func (p pair) leave() {
 	bob.See("document.title", "Our board")
 	ann.See(`all("#member-list span").map((e) => e.textContent)`, []string{"Ann (you)"})
 }
+
+func TestSwitchingBoardsWaitsForAttachments(t *testing.T) {
+	testbed.Long(t)
+	ann := newUser(t, chromium.Start(t), "Ann", "light")
+	first := ann.Eval("location.hash")
+	ann.load("Runtime.evaluate", object{"expression": `$("#new-board input").value = "Packing"; $("#new-board").requestSubmit()`})
+	ann.See("document.title", "Packing")
+	second := ann.Eval("location.hash")
+	ann.enter(`column("To do").querySelector("input")`, "Socks")
+	ann.See(`!!card("Socks")`, true)
+
+	// The second upload is slow.
+	ann.Eval(`{
+		const [real, slow] = [fetch, Promise.withResolvers()];
+		window.finish = slow.resolve;
+		window.fetch = async (url, options) => {
+			if (url.includes("name=b.txt")) await slow.promise;
+			return real(url, options);
+		};
+		const dataTransfer = new DataTransfer();
+		for (const name of ["a.txt", "b.txt", "c.txt"]) dataTransfer.items.add(new File([name], name));
+		card("Socks").dispatchEvent(new DragEvent("drop", { dataTransfer, bubbles: true }));
+	}`)
+	ann.See(`all(".download .name").length`, 1)
+	ann.status("saving")
+	ann.Eval("location.hash = $1", first)
+	ann.See(`$("#toast").innerText.includes("attachments")`, true)
+	ann.load("Runtime.evaluate", object{"expression": "finish()"})
+	ann.See("location.hash", first)
+
+	ann.status("alone")
+	ann.load("Runtime.evaluate", object{"expression": fmt.Sprintf("location.hash = %q", second)})
+	ann.See(`all(".download .name").map((e) => e.textContent).sort()`, []string{"a.txt", "b.txt", "c.txt"})
+}

@@ -19,6 +19,7 @@ export class Connection extends EventTarget {
   #sending = null; // a promise, while the queue is being sent
   #seen = null; // the versions since the edit in flight was sent
   #wake = () => {};
+  #uploads = new Set(); // a promise for each batch of files
 
   // on listens for "snapshot", "change", "board", "authors", "workspace", "trash", "people", "membership", "error", or
   // "state" for any change of the fields above.
@@ -31,7 +32,29 @@ export class Connection extends EventTarget {
   }
 
   get busy() {
-    return this.#sending !== null || this.#queue.length > 0;
+    return this.#sending !== null || this.#queue.length > 0 || this.uploading;
+  }
+
+  get uploading() {
+    return this.#uploads.size > 0;
+  }
+
+  // upload keeps the connection busy while send attaches files.
+  async upload(send) {
+    const batch = send();
+    this.#uploads.add(batch);
+    this.#emit("state");
+    try {
+      await batch;
+    } finally {
+      this.#uploads.delete(batch);
+      this.#emit("state");
+    }
+  }
+
+  // uploaded waits until no files are on their way.
+  async uploaded() {
+    while (this.uploading) await Promise.allSettled(this.#uploads);
   }
 
   // run follows the board for as long as the page is open. Each connection starts with a snapshot.
@@ -88,7 +111,6 @@ export class Connection extends EventTarget {
     if (!(body instanceof File)) body = JSON.stringify({ ...body, base: this.version });
     const answer = await (await post(this.url(action), body)).json();
     if (answer?.version && this.tab) this.history = answer;
-    if (body instanceof File) this.#emit("state");
     return answer;
   }
 

@@ -49,7 +49,15 @@ function enableBoards(connection) {
     history.replaceState(null, "", `#${event.id}`);
   });
   connection.on("board", ({ title }) => localStorage.setItem(`title ${connection.board}`, title.slice(0, 100)));
-  addEventListener("hashchange", () => location.reload());
+  addEventListener("hashchange", async () => {
+    if (connection.uploading) {
+      toast("The other board opens when the attachments are saved.");
+      await connection.uploaded();
+      // A reload would hide the message about a file that was not attached.
+      if ($("#toast").matches(".error:not([hidden])")) return history.replaceState(null, "", `#${connection.board}`);
+    }
+    location.reload();
+  });
 
   $("#boards").onclick = () => {
     const links = boards.map((id) => {

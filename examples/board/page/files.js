@@ -27,10 +27,12 @@ function newRow(connection, card, { id, value: { name, size } }) {
 
 export async function attach(connection, card, files) {
   card.ariaBusy = true;
-  for (const file of files) {
-    const query = new URLSearchParams({ card: card.dataset.id, name: file.name });
-    await connection.call(`attach?${query}`, file).catch((error) => toast(`“${file.name}” was not attached: ${error.message}`, true));
-  }
+  await connection.upload(async () => {
+    for (const file of files) {
+      const query = new URLSearchParams({ card: card.dataset.id, name: file.name });
+      await connection.call(`attach?${query}`, file).catch((error) => toast(`“${file.name}” was not attached: ${error.message}`, true));
+    }
+  });
   card.ariaBusy = false;
 }
 
