@@ -15,6 +15,8 @@ const streamsMax = 256; // a sender may open one for each message
 const silenceMax = 30_000;
 // A sender that was reached before is dialled again so many times, with a pause in milliseconds.
 const [redialsMax, redialPause] = [5, 1_000];
+// So many of the latest blocks are remembered. After an outage one may come twice, which is no corruption.
+const receivedMax = 4096;
 
 const keyOf = (multihash) => multihash.bytes.join();
 const lost = () => new Unreachable("The connection to the sender was lost.");
@@ -22,6 +24,7 @@ const lost = () => new Unreachable("The connection to the sender was lost.");
 export class Blocks {
   #sender;
   #wants = new Map(); // by keyOf: a CID, its promise and the resolvers of that
+  #received = new Set(); // by keyOf, the oldest first
   #running = false; // #run has not returned
   #session; // the connection in use, its stream for wants, and functions to note its bytes and to end it
   #redialsLeft = 0;
@@ -117,9 +120,12 @@ export class Blocks {
   async #take({ blocks, lacking }) {
     for (const bytes of blocks) {
       const key = keyOf(await sha256.digest(bytes));
+      if (!this.#wants.has(key) && this.#received.has(key)) continue;
       if (!this.#wants.has(key)) throw new Error("The sender sent a corrupt block, so nothing was saved.");
       this.#wants.get(key).resolve(bytes);
       this.#wants.delete(key);
+      this.#received.add(key);
+      if (this.#received.size > receivedMax) this.#received.delete(this.#received.values().next().value);
       this.#redialsLeft = redialsMax;
     }
 

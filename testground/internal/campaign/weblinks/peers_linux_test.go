@@ -3,7 +3,9 @@
 package weblinks
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"net"
@@ -25,6 +27,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multihash"
 
+	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/fabric"
@@ -32,6 +35,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/netns"
 	"github.com/p2pnode/p2pnode/internal/testbed/netns/nat"
 	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
+	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
 var (
@@ -231,6 +235,39 @@ func TestPeerRefusesCorruptBlock(t *testing.T) {
 	b.visit("about:blank")
 	b.visit(pagesURL + "#" + legacy.String())
 	b.refuses("corrupt block")
+}
+
+// After an outage, a block may come both as the answer to the old request and to its repetition.
+func TestPeerAcceptsDuplicateBlock(t *testing.T) {
+	const bitswap = "/ipfs/bitswap/1.2.0"
+	l := newPeerLab(t)
+	l.write("film.bin", 3<<20)
+	data, store := must.Get(os.ReadFile(filepath.Join(l.dir, "film.bin"))), blockstore.NewMem()
+	file := must.Get(build.File(t.Context(), store, bytes.NewReader(data), build.Options{}))
+
+	sender := must.Get(libp2p.New(libp2p.NoListenAddrs))
+	defer sender.Close()
+	at := ma.StringCast(fmt.Sprintf("/ip4/%s/udp/4101/quic-v1/webtransport", l.sender.Addr()))
+	must.Do(l.sender.Do(func() error { return sender.Network().Listen(at) }))
+	sender.SetStreamHandler(bitswap, func(wants network.Stream) {
+		answers, err := sender.NewStream(t.Context(), wants.Conn().RemotePeer(), bitswap)
+		for err == nil {
+			var m message.BitSwapMessage
+			if m, _, err = message.FromNet(wants); err != nil {
+				return
+			}
+			for _, want := range m.Wantlist() {
+				answer := message.New(false)
+				answer.AddBlock(must.Get(blocks.NewBlockWithCid(must.Get(store.Get(t.Context(), want.Cid)).RawData(), want.Cid)))
+				err = errors.Join(answer.ToNetV1(answers), answer.ToNetV1(answers))
+			}
+		}
+	})
+
+	legacy := ticket.Ticket{Root: file.Cid, Name: "film.bin", Size: file.Size, Peer: peer.AddrInfo{ID: sender.ID(), Addrs: sender.Network().ListenAddresses()}}
+	b := l.chromium(pagesURL + "#" + legacy.String())
+	b.save("Save")
+	b.expect("film.bin", "film.bin")
 }
 
 func TestPeerThroughRelay(t *testing.T) {
