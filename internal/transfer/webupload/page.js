@@ -109,6 +109,13 @@ async function pause(job) {
   await sleep(Math.min(pauseMax, 100 * 2 ** job.failures));
 }
 
+// giveBack returns a text that was not sent to its box, since it exists nowhere else.
+function giveBack(job) {
+  if (!job.text) return;
+  at("text").value = [at("text").value, job.text].filter(Boolean).join("\n");
+  job.text = "";
+}
+
 async function perform(job) {
   job.state = "sending";
   try {
@@ -117,7 +124,7 @@ async function perform(job) {
   } catch (e) {
     job.state = "failed";
     job.error = e.message;
-    if (job.isText) at("text").value ||= await job.file.text(); // it exists nowhere else
+    giveBack(job);
   }
   addRow(job);
   advance();
@@ -186,13 +193,15 @@ for (const input of [at("files"), at("folder")]) {
 Object.assign(at("send"), { textContent: "Send the text", className: "button" });
 at("form").onsubmit = (e) => {
   e.preventDefault();
-  if (at("text").value) add([{ file: new File([at("text").value], ""), path: "message.txt", isText: true }]);
+  const text = at("text").value;
+  if (text) add([{ file: new File([text], ""), path: "message.txt", isText: true, text }]);
   at("text").value = "";
 };
 at("cancel").onclick = () => {
   for (const job of inState("waiting", "sending")) {
     job.state = "cancelled";
     job.abort?.();
+    giveBack(job);
   }
 };
 document.ondragover = (e) => e.preventDefault();
