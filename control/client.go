@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -84,6 +86,9 @@ func (c *Client) send(ctx context.Context, method, route string, query url.Value
 	u := c.origin + c.prefix + route
 	if len(query) > 0 {
 		u += "?" + query.Encode()
+		if len(u) > headerBytesMax {
+			return nil, queryTooLong(route, query)
+		}
 	}
 	req, err := http.NewRequestWithContext(ctx, method, u, body)
 	if err != nil {
@@ -110,6 +115,15 @@ func (c *Client) send(ctx context.Context, method, route string, query url.Value
 		return nil, foreignAnswer(route, resp)
 	}
 	return nil, readEvents(resp.Body, nil, nil)
+}
+
+// queryTooLong names the longest parameter of a request that the daemon would refuse unread.
+func queryTooLong(route string, query url.Values) *Error {
+	size := func(name string) int { return len(strings.Join(query[name], "")) }
+	longest := slices.MaxFunc(slices.Sorted(maps.Keys(query)), func(a, b string) int { return size(a) - size(b) })
+	return &Error{Code: CodeUsage,
+		Message: fmt.Sprintf("call %s: the arguments exceed %d KiB in a URL: %s has %d bytes", route, headerBytesMax>>10, longest, size(longest)),
+		Hint:    "shorten it, or give fewer arguments at a time"}
 }
 
 // unreachable explains a failed connection: by the caller's cancellation if ctx has ended, else as a lost daemon.

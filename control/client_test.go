@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"testing"
 
 	"github.com/p2pnode/p2pnode/control"
@@ -103,4 +104,11 @@ func TestAListingEndsWithItsLoopAndContext(t *testing.T) {
 		cancel()
 		return false
 	})
+}
+
+func TestLongArgumentIsMisuse(t *testing.T) {
+	_, err := newClient(t).Cat(t.Context(), control.Ref{Ref: strings.Repeat("n", 100_000)}, 0, -1, "")
+	if codeOf(err) != control.CodeUsage || !strings.Contains(err.Error(), "ref has 100000 bytes") {
+		t.Errorf("got %v, with code %v", err, codeOf(err))
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
+	"github.com/p2pnode/p2pnode/node/internal/access/share"
 	"github.com/p2pnode/p2pnode/unixfs"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -25,7 +26,7 @@ type AddOptions struct {
 	// NoPin leaves the root unpinned, so garbage collection may remove it. Private blocks stay private.
 	NoPin bool
 
-	// Name names the pin. If it is empty, an existing pin keeps its name.
+	// Name names the pin, in up to 255 bytes. If it is empty, an existing pin keeps its name.
 	Name string
 
 	// Share, if not nil, shares the root by ticket instead of pinning and providing it.
@@ -45,6 +46,18 @@ type AddOptions struct {
 
 	// Progress, if not nil, is called with each count of bytes read.
 	Progress func(bytes int)
+}
+
+// checkName checks the name that Commit will record.
+func (o AddOptions) checkName() error {
+	switch {
+	case o.OnlyHash:
+	case o.Share != nil && !o.Share.Update:
+		return share.CheckName(o.Share.Name)
+	case o.Share == nil && !o.NoPin:
+		return checkPinName(o.Name)
+	}
+	return nil
 }
 
 // Adder adds files and directories by path. Its blocks are safe from garbage collection until Commit or Abort, one of
@@ -88,6 +101,9 @@ func (n *Node) NewAdd(o AddOptions) *Adder {
 		a.tree.Abort()
 		a.batch.release()
 	}}
+	if err := o.checkName(); err != nil { // now, and not after the content is stored
+		a.handle.close(err)
+	}
 	return a
 }
 

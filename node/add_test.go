@@ -162,3 +162,16 @@ func TestCloseFromPinProgress(t *testing.T) {
 		t.Errorf("got %v, want ErrClosed", err)
 	}
 }
+
+func TestAddRefusesLongNameBeforeReading(t *testing.T) {
+	n, long := offline(t), strings.Repeat("n", 256)
+	for what, o := range map[string]node.AddOptions{"pin": {Name: long}, "share": {Share: &node.ShareOptions{Name: long}}} {
+		content := strings.NewReader("hello")
+		if _, err := n.Add(t.Context(), content, o); err == nil || !strings.Contains(err.Error(), "limit of 255") || content.Len() == 0 {
+			t.Errorf("%s: %v, with %d bytes unread", what, err, content.Len())
+		}
+	}
+	if _, err := n.Add(t.Context(), strings.NewReader("hello"), node.AddOptions{Name: long[1:]}); err != nil {
+		t.Error(err)
+	}
+}

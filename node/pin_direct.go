@@ -53,7 +53,7 @@ func (n *Node) pinDirect(ctx context.Context, c cid.Cid, name string) error {
 
 func checkPinName(name string) error {
 	if len(name) > pinNameSizeMax {
-		return fmt.Errorf("name of %d bytes exceeds the limit of %d", len(name), pinNameSizeMax)
+		return fmt.Errorf("name of %d bytes exceeds the limit of %d; choose a shorter one", len(name), pinNameSizeMax)
 	}
 	return nil
 }

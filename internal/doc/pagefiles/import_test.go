@@ -41,3 +41,37 @@ func TestManifestNamesAFieldOfTheWrongType(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+// endless repeats a pattern, and counts the bytes that are read.
+type endless struct {
+	pattern string
+	read    int
+}
+
+func (e *endless) Read(p []byte) (int, error) {
+	for i := range p {
+		p[i] = e.pattern[(e.read+i)%len(e.pattern)]
+	}
+	e.read += len(p)
+	return len(p), nil
+}
+
+func TestHugePageIsRefusedUnparsed(t *testing.T) {
+	text := &endless{pattern: "some words "}
+	_, err := readJSON(File{"pages/a.json", 500 << 20, io.MultiReader(strings.NewReader(`{"text": "`), text)}, jsonSizeMax)
+	if !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), "pages/a.json") || text.read > 65<<20 {
+		t.Errorf("after %d MiB: %v", text.read>>20, err)
+	}
+}
+
+func TestSpellingDoesNotCountAgainstPage(t *testing.T) {
+	var m pageMeter
+	for _, b := range []byte("{\n    \"a b\": \"\\u00e9\\\"\\\\\" \r\n}") {
+		if _, err := m.Write([]byte{b}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := len(`{"a b":"123"}`); m.size != want {
+		t.Errorf("%d bytes, want %d", m.size, want)
+	}
+}

@@ -124,7 +124,15 @@ func readJSON(f File, limit int64) ([]byte, error) {
 	if f.Size > limit {
 		return nil, fmt.Errorf("%w: with %s the pages exceed %d MiB; import them in parts", ErrMalformed, f.Path, jsonSizeMax>>20)
 	}
-	data, err := io.ReadAll(textfile.NewReader(io.LimitReader(f.Content, f.Size)))
+
+	text := textfile.NewReader(io.LimitReader(f.Content, f.Size))
+	if f.Path != manifestPath {
+		text = io.TeeReader(text, new(pageMeter))
+	}
+	data, err := io.ReadAll(text)
+	if errors.Is(err, errPageSize) {
+		return nil, fmt.Errorf("%w: %s: %w", ErrMalformed, f.Path, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", f.Path, err)
 	}

@@ -13,17 +13,23 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/pnet"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/smallfile"
 	"github.com/p2pnode/p2pnode/internal/fsio/textfile"
 )
 
 const (
 	size = 32 // bytes
+	// fileSizeMax is in bytes, and leaves room for any encoding and layout of a key.
+	fileSizeMax = 64 << 10
 	// header is the first line of a swarm.key. The second names the encoding of the key that follows.
 	header = "/key/swarm/psk/1.0.0/"
 )
 
 // Encode returns the content of a file for a key, in libp2p's format.
 func Encode(key []byte) []byte { return fmt.Appendf(nil, "%s\n/base16/\n%x\n", header, key) }
+
+// ReadFile returns the content of a psk_file, unless it is too large for one.
+func ReadFile(path string) ([]byte, error) { return smallfile.Read(path, fileSizeMax) }
 
 // Decode returns the key in the content of a psk_file.
 func Decode(data []byte) ([]byte, error) {

@@ -197,11 +197,19 @@ func (s *Set) First(ctx context.Context, limit int) (list []Share, more int, _ e
 	return list, max(more-len(list), 0), nil
 }
 
+// CheckName fails if a name is too long for a ticket.
+func CheckName(name string) error {
+	if len(name) > ticket.NameSizeMax {
+		return fmt.Errorf("name of %d bytes exceeds the limit of %d; choose a shorter one", len(name), ticket.NameSizeMax)
+	}
+	return nil
+}
+
 // Issue adds a ticket with the terms of t and a new secret to the share of a stored DAG, which x describes. It
 // returns the share with that ticket alone, which is on disk by then.
 func (s *Set) Issue(ctx context.Context, x Share, t Ticket) (Share, error) {
-	if len(t.Name) > ticket.NameSizeMax {
-		return Share{}, fmt.Errorf("name of %d bytes exceeds the limit of %d", len(t.Name), ticket.NameSizeMax)
+	if err := CheckName(t.Name); err != nil {
+		return Share{}, err
 	}
 	rand.Read(t.Secret[:]) // it never fails
 	t.Created, t.Expires = time.Now().UTC(), t.Expires.UTC().Truncate(time.Second)

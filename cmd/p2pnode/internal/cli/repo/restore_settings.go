@@ -111,7 +111,7 @@ func (d *adoption) needsKey(saved node.SavedSettings, here *config.Config) (bool
 		return false, fmt.Errorf("%w: %s, which rules out the setting internet (%s)", node.ErrSettings, what, here.Origin("internet"))
 	}
 
-	file, err := os.ReadFile(here.PSKFile)
+	file, err := pskfile.ReadFile(here.PSKFile)
 	key, _ := pskfile.Decode(file) // without a key, nothing fits
 	isMissing := here.PSKFile != "" && errors.Is(err, fs.ErrNotExist) && !strings.HasPrefix(here.Origin("psk_file"), "$")
 	isRestored := filepath.Base(here.PSKFile) == filepath.Base(cmp.Or(saved.PSKFile, restoredKeyName))

@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -17,7 +16,7 @@ func readPSK(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
 	}
-	data, err := os.ReadFile(path)
+	data, err := pskfile.ReadFile(path)
 	if err != nil {
 		return nil, invalid(missingHint(path, err), "read psk_file: %v", err)
 	}

@@ -86,3 +86,17 @@ func TestReadTOML(t *testing.T) {
 		}
 	}
 }
+
+func TestHugeFilesAreRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "film")
+	if err := os.WriteFile(path, []byte(strings.Repeat(" ", 5<<20)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, asKey := readPSK(path)
+	_, asSettings := readFile(path)
+	for _, err := range []error{asKey, asSettings} {
+		if err == nil || !strings.Contains(err.Error(), "is larger than") {
+			t.Errorf("got %v", err)
+		}
+	}
+}
