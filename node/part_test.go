@@ -16,15 +16,20 @@ import (
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
+// simulated returns a function that starts nodes on one simulated network, in a synctest bubble.
+func simulated(t *testing.T) func(addr string, line fabric.Line) *node.Node {
+	net := fabric.New(fabric.Options{Latency: func(a, b netip.Addr) time.Duration { return 10 * time.Millisecond }, Seed: 1})
+	t.Cleanup(func() { net.Close() })
+	return func(addr string, line fabric.Line) *node.Node {
+		return online(t, node.Options{Listen: []string{fmt.Sprintf("/ip4/%s/tcp/4101", addr)},
+			Libp2p: []libp2p.Option{net.NIC(netip.MustParseAddr(addr), line).Transport(), libp2p.DisableIdentifyAddressDiscovery()}})
+	}
+}
+
 // afterTheIssuer runs f when Bob has a whole film, its issuer has left, and Cy, on a line, has only the ticket.
 func afterTheIssuer(t *testing.T, line fabric.Line, f func(t *testing.T, bob, cy *node.Node, film unixfs.Path)) {
 	synctest.Test(t, func(t *testing.T) {
-		net := fabric.New(fabric.Options{Latency: func(a, b netip.Addr) time.Duration { return 10 * time.Millisecond }, Seed: 1})
-		t.Cleanup(func() { net.Close() })
-		start := func(addr string, line fabric.Line) *node.Node {
-			return online(t, node.Options{Listen: []string{fmt.Sprintf("/ip4/%s/tcp/4101", addr)},
-				Libp2p: []libp2p.Option{net.NIC(netip.MustParseAddr(addr), line).Transport(), libp2p.DisableIdentifyAddressDiscovery()}})
-		}
+		start := simulated(t)
 		ann, bob, cy := start("20.1.0.1", fabric.Line{}), start("20.2.0.1", fabric.Line{}), start("20.3.0.1", line)
 
 		text := shared(t, ann, randomBytes(1, 4<<20), node.ShareOptions{})

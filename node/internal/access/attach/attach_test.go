@@ -3,6 +3,7 @@ package attach_test
 import (
 	"errors"
 	"math"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -198,4 +199,22 @@ func TestAdmissionOutlastsManyOthers(t *testing.T) {
 			t.Error("the film is no longer served")
 		}
 	})
+}
+
+// There are more attachments than are fetched at a time, and than may fail in a row.
+func TestFetchAllOfMany(t *testing.T) {
+	const count = 50
+	for _, lost := range []bool{false, true} {
+		withDevices(t, func(t *testing.T, owner, member, _ *device) {
+			for i := range byte(count) {
+				if f := owner.list(owner.add(i, leafSize), member); lost {
+					must.Succeed(t, owner.o.Collector.Store().Delete(t.Context(), f.leaf))
+				}
+			}
+			err := member.FetchAll(t.Context(), member.doc.ID())
+			if lost != (err != nil) || (lost && !strings.Contains(err.Error(), "50 of 50")) {
+				t.Errorf("lost %v: %v", lost, err)
+			}
+		})
+	}
 }

@@ -46,8 +46,12 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/outage"
 )
 
-// followedPerPeerMax is how many requests for heads, and how many receipts, of one peer are answered at a time.
-const followedPerPeerMax = 256
+// followedPerPeerMax is how many requests for heads, and receiptsPerPeerMax how many receipts, of one peer are answered
+// at a time.
+const (
+	followedPerPeerMax = 256
+	receiptsPerPeerMax = 64
+)
 
 // Options says how to open Holders. All fields are required.
 type Options struct {
@@ -125,9 +129,8 @@ func Open(ctx context.Context, o Options) (*Holders, error) {
 	h.proofs = &reqresp.Protocol{Life: o.Life, RequestSize: 1 + sha256.Size, AnswerSize: sha256.Size,
 		Timeout: proofTime, AnswersPerPeerMax: answersPerPeerMax}
 	h.heads = &reqresp.Protocol{Life: o.Life, RequestSize: headRequestSize, AnswerSize: headAnswerSize,
-		Timeout: headWait + proofTime, AnswersPerPeerMax: followedPerPeerMax, AsksPerPeerMax: followedPerPeerMax}
-	h.receipts = &reqresp.Protocol{Life: o.Life, RequestSize: receiptSize, AnswerSize: 1,
-		Timeout: proofTime, AnswersPerPeerMax: followedPerPeerMax, AsksPerPeerMax: answersPerPeerMax}
+		Timeout: headWait + proofTime, AnswersPerPeerMax: followedPerPeerMax}
+	h.receipts = &reqresp.Protocol{Life: o.Life, RequestSize: receiptSize, AnswerSize: 1, Timeout: proofTime, AnswersPerPeerMax: receiptsPerPeerMax}
 	h.vouches = &reqresp.Protocol{Life: o.Life, RequestSize: vouchBatch * paddedCIDSize, AnswerSize: vouchBatch,
 		Timeout: proofTime, AnswersPerPeerMax: 2 * vouchesMax}
 	if err := h.loadReceived(ctx); err != nil {

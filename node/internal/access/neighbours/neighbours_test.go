@@ -207,3 +207,19 @@ func TestQuestionsBeyondTheQueueWait(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyIdleProofsAndAbsentPeersAreForgotten(t *testing.T) {
+	hosts, root := connected(t, 2), blockOf("root").Cid()
+	s, p := screenOn(t, hosts[0], storeWith(t)), hosts[1].ID()
+	s.Heard(p, root)
+	for i := range 2 * knownMax {
+		s.Heard(p, blockOf(fmt.Sprint(i)).Cid())
+		s.Heard(peer.ID(fmt.Sprint("absent", i)), root)
+		if !s.Clearance(p, root).Allows() {
+			t.Fatalf("after %d others, the proof in use is forgotten", i)
+		}
+	}
+	if len(s.neighbours) > absentMax+1 {
+		t.Errorf("%d neighbours are remembered", len(s.neighbours))
+	}
+}

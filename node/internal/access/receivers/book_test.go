@@ -161,3 +161,29 @@ func TestReceiverBeyondTheUnsavedOnesIsReported(t *testing.T) {
 		t.Errorf("%d wait for the disk, and the log is %q", len(i.unsaved), log)
 	}
 }
+
+func TestTellReachesMoreThanItDialsAtATime(t *testing.T) {
+	i := newIssuer(t)
+	for range 3 * tellsMax {
+		i.note(t, "a")
+	}
+	i.ended["a"] = time.Now()
+	line := Line{Host: i.host,
+		Dial: func(context.Context, Receiver) error { return nil },
+		Send: func(context.Context, host.Host, peer.ID, []byte) error { return nil }}
+	if left := must.Get(i.Tell(t.Context(), line, nil)); len(left) > 0 {
+		t.Errorf("%d are left", len(left))
+	}
+}
+
+func TestStrangersCannotHideAnUntoldReceiver(t *testing.T) {
+	i := newIssuer(t)
+	i.note(t, "a")
+	i.ended["a"] = time.Now()
+	for n := range 2 * heardMax {
+		i.Refused("stranger", fmt.Append(nil, n))
+	}
+	if untold := must.Get(i.Untold(t.Context(), nil)); len(untold) != 1 || len(i.heard) > heardMax {
+		t.Errorf("%d are reported, among %d signs", len(untold), len(i.heard))
+	}
+}

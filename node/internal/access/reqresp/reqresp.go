@@ -6,7 +6,6 @@
 package reqresp
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -24,15 +23,12 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/access/internal/perpeer"
 )
 
-// Protocol holds the bounds of an exchange. All fields but AsksPerPeerMax are required. It is safe for concurrent use.
+// Protocol holds the bounds of an exchange. All fields are required. It is safe for concurrent use.
 type Protocol struct {
 	Life                    *lifetime.Lifetime // ends the answers, and waits for them
 	RequestSize, AnswerSize int                // bytes
 	Timeout                 time.Duration      // of the peer's part; the path's time is added
 	AnswersPerPeerMax       int                // at a time, across all handlers
-	// AsksPerPeerMax is how many requests to one peer run at a time. libp2p allows a peer 64 streams of most protocols.
-	// Default: half of AnswersPerPeerMax, since a cancelled request counts at the peer until its reset arrives.
-	AsksPerPeerMax int
 
 	asking perpeer.Slots
 
@@ -43,10 +39,13 @@ type Protocol struct {
 // A Responder returns the answer to the request on a stream. Its context ends with Life, not with Timeout.
 type Responder func(ctx context.Context, s network.Stream, request []byte) []byte
 
-// Ask sends a request and returns the answer. It uses a limited relay too, and never dials. Its timeout begins
-// after the wait for earlier requests to the peer.
+// Ask sends a request and returns the answer. It uses a limited relay too, and never dials.
+//
+// Half of AnswersPerPeerMax requests to one peer run at a time, since a cancelled one counts there until its reset
+// arrives. Further ones wait, and their timeout begins afterwards. libp2p must allow as many streams: by default it
+// allows a peer 64 inbound and 128 outbound ones of a protocol.
 func (p *Protocol) Ask(ctx context.Context, h host.Host, to peer.ID, id protocol.ID, request []byte) ([]byte, error) {
-	release, err := p.asking.Acquire(ctx, to, cmp.Or(p.AsksPerPeerMax, p.AnswersPerPeerMax/2))
+	release, err := p.asking.Acquire(ctx, to, p.AnswersPerPeerMax/2)
 	if err != nil {
 		return nil, netpath.Err(ctx, err)
 	}

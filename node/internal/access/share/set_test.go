@@ -3,6 +3,7 @@ package share_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -13,8 +14,10 @@ import (
 	ds "github.com/ipfs/go-datastore"
 	dssync "github.com/ipfs/go-datastore/sync"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/fsio/derived"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
@@ -156,4 +159,21 @@ func TestTicketBeyondTheLimitIsRefused(t *testing.T) {
 		t.Errorf("a further ticket: %v", err)
 	}
 	r.expect("at the limit", issued...)
+}
+
+func TestShareBeyondTheLimitIsRefused(t *testing.T) {
+	testbed.Long(t)
+	r := open(t, nil)
+	issue := func(n int) error {
+		root := must.Get(block.New(fmt.Append(nil, n), block.Prefix{Codec: cid.Raw})).Cid()
+		_, err := r.Issue(t.Context(), share.Share{Cid: root}, share.Ticket{})
+		return err
+	}
+	for n := range 1 << 16 {
+		must.Succeed(t, issue(n))
+	}
+	if err := issue(-1); !errors.Is(err, share.ErrSharesMax) {
+		t.Errorf("a further share: %v", err)
+	}
+	must.Succeed(t, issue(0)) // a further ticket of an existing one
 }

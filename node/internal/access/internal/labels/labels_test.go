@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/ipfs/go-cid"
@@ -242,4 +243,20 @@ func FuzzPage(f *testing.F) {
 			t.Errorf("got %v, %v", l, err)
 		}
 	})
+}
+
+func TestPublicCopyBeyondTheLimitIsRefused(t *testing.T) {
+	const limit = 1 << 16
+	r := newRepo(t)
+	l := r.open()
+	for i := range limit + 1 {
+		c := r.leaf(fmt.Sprint(i)).Cid()
+		l.Claim(t.Context(), ticket(1), c)
+		if err := l.AddPublicCopy(t.Context(), c); (err == nil) != (i < limit) {
+			t.Fatalf("copy %d: %v", i, err)
+		}
+	}
+	if !l.Status(r.leaf("0").Cid()).Copy || l.Status(r.leaf(fmt.Sprint(limit)).Cid()).Copy {
+		t.Error("the refused copy has replaced the first")
+	}
 }
