@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -367,4 +368,32 @@ func TestQuota(t *testing.T) {
 	}
 	put(t, s, bs[held:held+10]...)
 	mustHave(t, s, bs[held-5:held+10]...)
+}
+
+// A program that has filled the disk also takes the ballast's space, a moment after Close has released it. The index
+// must not write its last table then, which would crash the process.
+func TestCloseOnDiskThatIsFilling(t *testing.T) {
+	var full atomic.Bool
+	dir, released := t.TempDir(), sync.OnceValue(time.Now)
+	s, err := disk.Open(dir, disk.Options{}.WithSpace(func() (free, total int64) {
+		if !full.Load() {
+			return 1 << 30, 1 << 40
+		}
+		if _, err := os.Stat(filepath.Join(dir, "ballast")); err != nil && time.Since(released()) < 50*time.Millisecond {
+			return disk.BallastSize, 1 << 40
+		}
+		return 0, 1 << 40
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	put(t, s, storetest.NewBlock(t, 1, 5))
+
+	full.Store(true)
+	if err := s.Close(); !errors.Is(err, disk.ErrFull) {
+		t.Fatalf("Close: %v, want ErrFull", err)
+	}
+	if err := s.Index().Close(); err != nil { // the real disk has room
+		t.Error(err)
+	}
 }

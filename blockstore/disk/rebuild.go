@@ -259,7 +259,7 @@ func (s *Store) closeIndex() error {
 		return nil
 	}
 	if !s.readOnly {
-		if err := s.makeRoom(s.indexDir(), index.CloseSpaceMin); errors.Is(err, ErrFull) {
+		if err := s.roomToClose(); errors.Is(err, ErrFull) {
 			return fmt.Errorf("close index: %w", err)
 		}
 	}

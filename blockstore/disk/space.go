@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/blockstore/index"
@@ -126,6 +127,29 @@ func (s *Store) roomForIndex() error {
 		return volume.CheckSpace(s.scratch, index.UpdateSpaceMin)
 	}
 	return s.makeRoom(s.indexDir(), index.UpdateSpaceMin)
+}
+
+// fillingTime is how long roomToClose watches a disk that is nearly full.
+const fillingTime = 100 * time.Millisecond
+
+// roomToClose makes sure that the index can write its last table. Badger reserves no space for that, and a program that
+// has filled the disk takes the ballast's space as soon as it is free. So the room must also last, at the rate at which
+// it shrinks.
+func (s *Store) roomToClose() error {
+	if err := s.makeRoom(s.indexDir(), index.CloseSpaceMin); err != nil {
+		return err
+	}
+	before, _, err := s.opts.space(s.indexDir())
+	if err != nil || before >= index.SpaceMin {
+		return err
+	}
+
+	time.Sleep(fillingTime)
+	after, _, err := s.opts.space(s.indexDir())
+	if taken := max(0, before-after); err == nil && after-taken < index.CloseSpaceMin {
+		return fmt.Errorf("%w: another program is filling the disk of %s", ErrFull, s.indexDir())
+	}
+	return err
 }
 
 // adjustBallast lets Open work on a full disk: it deletes the ballast file, or else makes the store read-only.
