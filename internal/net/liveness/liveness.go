@@ -48,6 +48,10 @@ func Expect(h host.Host, p peer.ID) silence.State {
 	return state
 }
 
+// Ask is Expect for a caller that would rather sit out an outage: the connection is closed only if a second one along
+// the same path works, or where none can be tried, after as long a silence as would end an idle connection.
+func Ask(h host.Host, p peer.ID) { judgesOf(h).step(h, p, silence.Event{Kind: silence.Ask}) }
+
 // Check is Expect, and waits until the peer's dead connections are closed, or ctx ends.
 func Check(ctx context.Context, h host.Host, p peer.ID) {
 	_, verdicts := expect(h, p)

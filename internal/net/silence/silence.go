@@ -1,10 +1,11 @@
 // Package silence judges the silence of one peer: when to probe its connections, and which of them are dead. It is a
 // pure machine, which package liveness drives. [State] says what each state promises.
 //
-// A connection is probed for one of four reasons, which differ only in how long the answer may take:
+// A connection is probed for one of five reasons, which differ only in how long the answer may take:
 //
 //	reason                                      after silence of   the answer may take
 //	somebody waits for the peer                 QuietTime          probeTime
+//	somebody asks whether it is there           QuietTime          patientTime before a test of the path
 //	the peer answers on a newer connection      none               replacedTime
 //	the muxer's ping has had no answer          idleTime           patientTime
 //	the peer holds a reservation for this host  heldTime           QuietTime before a test of the path, and after it
@@ -82,6 +83,7 @@ type EventKind int
 const (
 	Look      EventKind = iota // only the time and the readings are new
 	Expect                     // somebody waits for the peer, and nothing comes
+	Ask                        // the same, but that caller would rather sit out an outage than lose the connection
 	Hold                       // the peer holds a reservation for this host
 	Release                    // it does so no longer
 	Opened                     // Conn is new
@@ -129,7 +131,7 @@ type link struct {
 	sent     time.Time
 	deadline time.Time
 	delay    time.Duration // the longest Delay during the probe
-	routine  bool          // nobody waits for the probe, so an outage does not end the connection
+	routine  bool          // an outage does not end the connection
 	fresh    bool          // the answer to its probe puts the older connections in doubt
 	rival    *link         // the newer connection that has put it in doubt
 }
@@ -153,6 +155,8 @@ func (m *Machine) Step(now time.Time, conns []Conn, e Event) []Action {
 	switch e.Kind {
 	case Expect:
 		m.expect()
+	case Ask:
+		m.ask()
 	case Hold, Release:
 		m.held = e.Kind == Hold
 	}
@@ -256,6 +260,23 @@ func (m *Machine) expect() {
 	}
 	for _, l := range m.links {
 		m.probe(l, max(probeTime+l.Delay, rebuildTrips*l.MinRTT))
+	}
+}
+
+func (m *Machine) ask() {
+	if m.State() != Quiet {
+		return
+	}
+	for _, l := range m.links {
+		if l.stage != unprobed {
+			continue
+		}
+		limit := patientTime + l.Delay
+		if l.Inbound || l.Relayed { // no second connection can test its path, so it gets as long as an idle one
+			limit += idleTime
+		}
+		m.probe(l, limit)
+		l.routine = true
 	}
 }
 
