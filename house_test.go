@@ -164,9 +164,10 @@ var (
 		"internal/crdt/pack", "internal/crdt/reconcile", "internal/crdt/wire",
 		"internal/dht/keyspace",
 		"internal/doc/docvalue", "internal/doc/quill",
-		"internal/exchange/alarm", "internal/exchange/exchangetest", "internal/exchange/flow", "internal/exchange/frame",
-		"internal/exchange/machine", "internal/exchange/partial", "internal/exchange/skeleton", "internal/exchange/source",
-		"internal/exchange/swap", "internal/exchange/swarm", "internal/exchange/upload", "internal/exchange/wire",
+		"internal/exchange/alarm", "internal/exchange/bitswap", "internal/exchange/engine", "internal/exchange/exchangetest",
+		"internal/exchange/fetch", "internal/exchange/flow", "internal/exchange/frame", "internal/exchange/leafset",
+		"internal/exchange/machine", "internal/exchange/partial", "internal/exchange/skeleton", "internal/exchange/swarm",
+		"internal/exchange/upload", "internal/exchange/web", "internal/exchange/wire",
 		"internal/net/silence", "internal/net/ticket",
 		"internal/unixfs/codec", "internal/unixfs/shard",
 	}, documentPackages()...)

@@ -11,8 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
-	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 )
 
 // changedMax is how many peers may wait for the loop to reconsider them. Beyond it, the loop reconsiders all peers.
@@ -34,7 +34,7 @@ func (s *Session) RestrictTo(audience string, may func(peer.ID) bool) {
 	s.x.mu.Lock()
 	s.may = may
 	s.x.mu.Unlock()
-	s.askOnly(audience, swap.Restrict{Session: s.id, May: may})
+	s.tell(fetch.Restrict{Session: s.id, May: may, Audience: audience})
 }
 
 // Avoid keeps the session from asking the peers for which avoids is true. Unlike with Restrict, which it must not be
@@ -55,18 +55,7 @@ func (s *Session) Avoid(avoids func(peer.ID) bool) {
 	if s.avoids.Swap(true) {
 		audience = ""
 	}
-	s.askOnly(audience, swap.Restrict{Session: s.id, May: may, Public: true})
-}
-
-// askOnly tells both machines which peers the session may ask.
-func (s *Session) askOnly(audience string, e swap.Restrict) {
-	s.x.post(context.Background(), func(ctx context.Context, d *driver) {
-		if s.x.sessionOpen(s.id) { // otherwise nothing would free the state
-			d.restrictions[s.id] = swarm.Restrict{ID: s.id, May: e.May, Audience: audience, Public: e.Public}
-			d.stepSwarm(ctx, d.restrictions[s.id])
-			d.stepSwap(ctx, e)
-		}
-	})
+	s.tell(fetch.Restrict{Session: s.id, May: may, Audience: audience, Public: true})
 }
 
 // Reconsider reports that the answers of Options.MayServe or of a Restrict have changed for these
@@ -110,9 +99,7 @@ func (c *changed) take() (peers []peer.ID, ok bool) {
 
 func (d *driver) reconsider(ctx context.Context) {
 	if peers, ok := d.x.changed.take(); ok {
-		d.stepSwarm(ctx, swarm.Reconsider{Peers: peers})
-		d.runDeferred() // swap must not ask for leaves that the swarm has just recalled
-		d.stepSwap(ctx, swap.Reconsider{Peers: peers})
+		d.step(ctx, engine.Reconsider{Peers: peers})
 	}
 }
 

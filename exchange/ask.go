@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
-	"github.com/p2pnode/p2pnode/internal/exchange/wire"
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
 )
 
 // ErrNotHeard means that a peer is not connected or does not speak bitswap.
@@ -29,12 +26,10 @@ func (x *Exchange) Ask(ctx context.Context, p peer.ID, c cid.Cid) (has bool, err
 			return false, fmt.Errorf("ask %s for %s: %w: %w", p, c, ErrNotHeard, err)
 		}
 	}
-	version := x.speaks(p, protocols)
-	if version == "" {
+	if x.speaks(p, protocols) == "" {
 		return false, fmt.Errorf("ask %s for %s: %w", p, c, ErrNotHeard)
 	}
-	presence := version == wire.Protocol120 // older versions send the block or nothing
-	q := &inquiry{p, swap.Entry{Cid: c, Have: presence, SendDontHave: presence, Priority: 1}}
+	q := &inquiry{Peer: p, Cid: c}
 	defer x.post(context.WithoutCancel(ctx), q.close)
 	if has, err = call(ctx, x, q.open); err != nil {
 		return false, fmt.Errorf("ask %s for %s: %w", p, c, err)
@@ -43,35 +38,27 @@ func (x *Exchange) Ask(ctx context.Context, p peer.ID, c cid.Cid) (has bool, err
 }
 
 // inquiry is a call of Ask.
-type inquiry struct {
-	peer  peer.ID
-	entry swap.Entry
-}
+type inquiry bitswap.Ask
 
 func (q *inquiry) open(ctx context.Context, d *driver, answer chan<- bool) {
 	d.inquiries[q] = answer
-	d.refresh(ctx, q.peer) // the peer may have connected a moment ago
-	d.stepSwap(ctx, swap.Tell{Peer: q.peer, Entries: []swap.Entry{q.entry}})
+	d.refresh(ctx, q.Peer) // the peer may have connected a moment ago
+	d.step(ctx, bitswap.Ask(*q))
 }
 
 func (q *inquiry) close(ctx context.Context, d *driver) {
-	if d.inquiries[q] != nil {
+	if _, isOpen := d.inquiries[q]; isOpen {
 		delete(d.inquiries, q)
-		d.stepSwap(ctx, swap.Tell{Peer: q.peer, Entries: []swap.Entry{{Cid: q.entry.Cid, Cancel: true}}})
+		d.step(ctx, bitswap.EndAsk(*q))
 	}
 }
 
-// answerInquiries closes the inquiries that a message answers.
-func (d *driver) answerInquiries(ctx context.Context, e swap.Received) {
+// answerInquiries passes an answer to the calls that wait for it.
+func (d *driver) answerInquiries(a bitswap.Answer) {
 	for q, answer := range d.inquiries {
-		if q.peer != e.Peer {
-			continue
-		}
-		c := q.entry.Cid
-		has := slices.Contains(e.Haves, c) || slices.ContainsFunc(e.Blocks, func(b block.Block) bool { return b.Cid() == c })
-		if has || slices.Contains(e.DontHaves, c) {
-			answer <- has
-			d.later(func() { q.close(ctx, d) })
+		if answer != nil && q.Peer == a.Peer && q.Cid == a.Cid {
+			answer <- a.Has
+			d.inquiries[q] = nil
 		}
 	}
 }

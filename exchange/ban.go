@@ -5,21 +5,20 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 )
 
-// ban ends everything with a peer, in both machines. If Options.Ban lets it stay, it starts afresh.
-func (d *driver) ban(ctx context.Context, p peer.ID, span time.Duration) {
+// ban ends the streams to a peer that the engine has forgotten. If Options.Ban lets it stay, it starts afresh.
+func (d *driver) ban(ctx context.Context, p peer.ID) {
 	if d.x.o.Ban == nil {
-		d.x.ban(p, span)
+		d.x.ban(p, machine.BanTime)
 	} else {
 		d.x.o.Ban(p)
 		d.postSoon(ctx, refresh{p})
 	}
-	d.later(func() {
-		d.dropRemote(ctx, p)
-		d.dropMember(ctx, p)
-		d.dropBitswapPeer(ctx, p)
-	})
+	d.closeBitswapPeer(p)
+	d.closeSwarmPeer(p)
 }
 
 // ban disconnects a peer and refuses it for the duration d.

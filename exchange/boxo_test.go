@@ -210,9 +210,9 @@ func TestBoxoInSwarm(t *testing.T) {
 			sum += x.Stats().Swarm.BytesIn
 		}
 		one := linkTime(size, 10*mbit)
-		t.Logf("%v, one copy takes %v; %d bytes by the swarm", took, one, sum)
-		if took > 5*one/2 || sum < 2*size {
-			t.Errorf("three peers had all after %v, one copy takes %v; %d bytes came by the swarm, bitswap peers included", took, one, sum)
+		t.Logf("%v, one copy takes %v; %d bytes passed on", took, one, sum)
+		if took > 5*one/2 || sum < size {
+			t.Errorf("three peers had all after %v, one copy takes %v; they passed on %d bytes to each other", took, one, sum)
 		}
 	})
 }

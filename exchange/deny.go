@@ -1,7 +1,6 @@
 package exchange
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,8 +8,6 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
-	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
 
 // A swarm fetches every leaf of its DAG. So a DAG with a denied block is fetched and served by CID, where the reader
@@ -32,20 +29,6 @@ func (x *Exchange) links(b block.Block) ([]cid.Cid, error) {
 		return nil, errDeniedPart
 	}
 	return links, err
-}
-
-// leaveSwarm switches the sessions that fetch a DAG to requests by CID. The peer that sent the nodes is not at fault.
-func (x *Exchange) leaveSwarm(ctx context.Context, key swarm.Key) error {
-	return x.post(ctx, func(ctx context.Context, d *driver) {
-		ids := d.swarm.Fetches(key)
-		for _, id := range ids {
-			d.stepSwarm(ctx, swarm.Leave{ID: id})
-		}
-		for _, id := range ids {
-			delete(d.parked, id)
-			d.want(ctx, swap.Want{Session: id, Cids: x.wantedBy(id)})
-		}
-	})
 }
 
 // failIfDenied fails the waits for a block that was denied after it was requested, and reports whether it is denied.

@@ -25,7 +25,7 @@ func (x *Exchange) offersProtocol(p peer.ID, id protocol.ID) bool {
 	return found != ""
 }
 
-// asksOnce reports swap.Caps.AsksOnce, which holds for all but p2pnode.
+// asksOnce reports bitswap.Caps.AsksOnce, which holds for all but p2pnode.
 func (x *Exchange) asksOnce(p peer.ID) bool {
 	return !x.offersProtocol(p, wire.Protocol110) || x.offersProtocol(p, protocolUnversioned)
 }

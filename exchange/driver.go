@@ -13,12 +13,14 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/memsize"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
-	"github.com/p2pnode/p2pnode/internal/exchange/flow"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
-	"github.com/p2pnode/p2pnode/internal/exchange/upload"
+	"github.com/p2pnode/p2pnode/internal/exchange/web"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
-	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // protocols are the versions of bitswap, the best first.
@@ -34,77 +36,62 @@ type refresh struct{ peer peer.ID }
 type arrival struct {
 	event  any
 	size   int64
-	buffer *recycle.Buffer // of a leaf, which the swarm machine delivers at once or never
+	buffer *recycle.Buffer // of a leaf, which the engine delivers at once or never
 }
 
-// walked are verified nodes of a DAG.
-type walked struct {
-	event swarm.Walked
-	nodes []block.Block
+// ofSession is an event of a session. It is dropped if the session has ended, since nothing would free its state.
+type ofSession struct {
+	id    uint64
+	event fetch.Event
 }
 
-// driver is the state of the loop; only the loop touches it.
+// driver is the state of the loop; only the loop touches it. It holds the engine, and the streams and goroutines that
+// carry out its actions.
 type driver struct {
-	x            *Exchange
-	swap         *swap.Machine
-	swarm        *swarm.Machine
-	upLimit      *flow.Pace     // shared by both machines
-	downLimit    *flow.Appetite // shared by both machines
-	uploads      *upload.Scheduler
-	finds        map[cid.Cid]context.CancelFunc
-	parked       map[uint64][]cid.Cid // by session: wants that wait until the swarm machine has decided its claims
-	orders       map[uint64]swarm.Order
-	restrictions map[uint64]swarm.Restrict // by session
-	webs         map[uint64]*webFetch      // by session
-	remotes      map[peer.ID]*remote       // peers that speak bitswap
-	members      map[peer.ID]*member
-	writes       map[uint64]write // by Seq
-	walks        map[swarm.Key]brokenWalk
-	resting      map[peer.ID]*rest // former members
+	x      *Exchange
+	engine *engine.Engine
+
 	bitswapPeers map[peer.ID]*bitswapPeer
-	nodeWaits    map[chan<- struct{}]uint64 // the session of each AwaitNodes
-	inquiries    map[*inquiry]chan<- bool
-	kept         int64           // bytes of the current arrival that were queued for the store
-	buffer       *recycle.Buffer // of the current arrival
-	after        []func()        // see later
+	swarmPeers   map[peer.ID]*swarmPeer
+	resting      map[peer.ID]*rest // former swarm peers
+
+	finds  map[cid.Cid]context.CancelFunc
+	gets   map[uint64]context.CancelFunc // by Seq
+	writes map[uint64]write              // by Seq
+	walks  map[skeleton.Key]brokenWalk
+
+	nodeWaits map[chan<- struct{}]uint64 // the session of each AwaitNodes
+	inquiries map[*inquiry]chan<- bool
+
+	kept   int64           // bytes of the current arrival that were queued for the store
+	buffer *recycle.Buffer // of the current arrival
 }
 
-// newDriver builds the state machines of both protocols, for Run. They share one upload scheduler and the bandwidth
-// limits, since they share the node's link.
 func newDriver(x *Exchange) *driver {
-	pace, appetite := new(flow.Pace), new(flow.Appetite)
-	uploads := upload.New(upload.Options{Pace: pace, WritingSizeMax: int(memsize.Fit(servingSizeMax))})
-	swarms := swarm.New(swarm.Options{
-		Seed: x.newSeed(), Uploads: uploads, Appetite: appetite, MayServe: x.o.MayServe, Outsider: x.o.Outsider, Clearance: x.clearance(), Path: x.path,
-	})
-	swaps := swap.New(swap.Options{
-		Seed: x.newSeed(), Search: x.o.Finder != nil, Uploads: uploads, Shared: swarms.Shared, Appetite: appetite, MayServe: x.o.MayServe,
-		Outsider: x.o.Outsider, Clearance: x.clearance(), Covers: swarms.Covers, Path: x.path,
-	})
 	return &driver{
-		x:            x,
-		swap:         swaps,
-		swarm:        swarms,
-		upLimit:      pace,
-		downLimit:    appetite,
-		uploads:      uploads,
-		finds:        make(map[cid.Cid]context.CancelFunc),
-		parked:       make(map[uint64][]cid.Cid),
-		orders:       make(map[uint64]swarm.Order),
-		restrictions: make(map[uint64]swarm.Restrict),
-		webs:         make(map[uint64]*webFetch),
-		remotes:      make(map[peer.ID]*remote),
-		members:      make(map[peer.ID]*member),
-		writes:       make(map[uint64]write),
-		walks:        make(map[swarm.Key]brokenWalk),
+		x: x,
+		engine: engine.New(engine.Options{
+			Seed:           x.newSeed(),
+			WritingSizeMax: int(memsize.Fit(servingSizeMax)),
+			Search:         x.o.Finder != nil,
+			Path:           x.path,
+			Outsider:       x.o.Outsider,
+			Clearance:      x.clearance(),
+			MayServe:       x.o.MayServe,
+		}),
+		bitswapPeers: make(map[peer.ID]*bitswapPeer),
+		swarmPeers:   make(map[peer.ID]*swarmPeer),
 		resting:      make(map[peer.ID]*rest),
+		finds:        make(map[cid.Cid]context.CancelFunc),
+		gets:         make(map[uint64]context.CancelFunc),
+		writes:       make(map[uint64]write),
+		walks:        make(map[skeleton.Key]brokenWalk),
 		nodeWaits:    make(map[chan<- struct{}]uint64),
 		inquiries:    make(map[*inquiry]chan<- bool),
-		bitswapPeers: make(map[peer.ID]*bitswapPeer),
 	}
 }
 
-// loop feeds the machines until Run ends.
+// loop feeds the engine until Run ends.
 func (d *driver) loop(ctx context.Context) {
 	defer d.close()
 	d.applyLimits(ctx)
@@ -120,17 +107,15 @@ func (d *driver) loop(ctx context.Context) {
 		case <-d.x.changed.ready:
 			d.reconsider(ctx)
 		case p := <-d.x.o.LossyPaths:
-			d.stepSwarm(ctx, swarm.PathLossy{Peer: p})
-			d.stepSwap(ctx, swap.PathLossy{Peer: p})
+			d.step(ctx, engine.PathLossy{Peer: p})
 		case <-timer.C:
-			d.wake(ctx)
+			d.step(ctx, engine.Wake{})
 		}
 
-		// Any input may have deferred some work, changed the brake's rate, or moved the machines' next deadline.
-		d.runDeferred()
+		// Any input may have ended a wait, changed the brake's rate, or moved the engine's next deadline.
 		d.endNodeWaits()
-		d.x.brake.set(int64(d.uploads.BrakeRate()))
-		if next := d.next(); next.IsZero() {
+		d.x.brake.set(int64(d.engine.Uploads.BrakeRate()))
+		if next := d.engine.Next(); next.IsZero() {
 			timer.Stop()
 		} else {
 			timer.Reset(max(time.Until(next), 0))
@@ -140,11 +125,11 @@ func (d *driver) loop(ctx context.Context) {
 
 // close ends all streams. The loop's context has ended, so nothing more is sent.
 func (d *driver) close() {
-	for _, r := range d.remotes {
-		d.x.spawn(r.close)
+	for _, p := range d.bitswapPeers {
+		d.x.spawn(p.close)
 	}
-	for _, m := range d.members {
-		d.x.spawn(m.close)
+	for _, p := range d.swarmPeers {
+		d.x.spawn(p.close)
 	}
 }
 
@@ -157,23 +142,8 @@ func (d *driver) async(ctx context.Context, f func() any) {
 	})
 }
 
-// later runs f after the current actions. An action must not step its own machine at once, which
-// would overwrite the actions still to come.
-func (d *driver) later(f func()) { d.after = append(d.after, f) }
-
-// runDeferred runs the functions passed to later.
-func (d *driver) runDeferred() {
-	for len(d.after) > 0 {
-		f := d.after[0]
-		d.after = d.after[1:]
-		f()
-	}
-}
-
-// handle takes an input. Events that only concern one machine go straight to it.
+// handle takes an input. Most are events of the engine, and some of those end work of the driver's too.
 func (d *driver) handle(ctx context.Context, in any) {
-	// The order of the cases matters: swap.Event and swarm.Event match every event of their machine, so each follows
-	// the events that need more than a step.
 	switch in := in.(type) {
 	case func(context.Context, *driver):
 		in(ctx, d)
@@ -187,181 +157,131 @@ func (d *driver) handle(ctx context.Context, in any) {
 		d.buffer = nil
 		in.buffer.Release()
 		d.x.unsaved.Release(in.size - d.kept)
-	case walked:
-		for _, b := range in.nodes {
-			d.deliverAndCancel(ctx, swarm.Deliver{Block: b, From: in.event.Peer})
+	case ofSession:
+		if e, ok := d.x.stillHolds(in); ok {
+			d.step(ctx, e)
 		}
-		d.stepSwarm(ctx, in.event)
-	case swap.Received:
-		// A bitswap message may also answer an inquiry, show that a member has a root, or bring leaves that the swarm
-		// machine has requested. Swap gets the rest.
-		d.hearWants(in)
-		d.answerInquiries(ctx, in)
-		d.noteRootProvider(ctx, in)
-		d.stepSwap(ctx, d.takeBitswapLeaves(ctx, in))
-		d.confirm(ctx, in)
-	case swap.Receiving:
-		d.stepSwap(ctx, in)
-		if d.bitswapPeers[in.Peer] != nil {
-			d.stepSwarm(ctx, swarm.Receiving{Peer: in.Peer, Size: in.Size})
-		}
-	case swap.Want:
-		if d.x.sessionOpen(in.Session) {
-			d.want(ctx, in)
-		}
-	case swap.CloseSession:
-		delete(d.parked, in.Session)
-		delete(d.orders, in.Session)
-		delete(d.restrictions, in.Session)
-		delete(d.webs, in.Session)
-		d.stepSwarm(ctx, swarm.Leave{ID: in.Session})
-		maps.DeleteFunc(d.walks, func(key swarm.Key, _ brokenWalk) bool { return len(d.swarm.Fetches(key)) == 0 })
-		d.stepSwap(ctx, in)
-	case swap.Held:
-		d.held(ctx, in)
-	case swap.Found:
+	case fetch.Close:
+		d.step(ctx, in)
+		maps.DeleteFunc(d.walks, func(key skeleton.Key, _ brokenWalk) bool { return !d.engine.Downloads.Fetches(key) })
+	case fetch.Found:
 		delete(d.finds, in.Cid)
-		d.stepSwap(ctx, in)
-	case swap.Provider:
-		d.stepSwarm(ctx, swarm.Provider{Peer: in.Peer, Root: in.Cid})
-		d.stepSwap(ctx, in)
-	case swap.Event:
-		d.stepSwap(ctx, in)
-	case swarm.Fetch:
-		if d.x.sessionOpen(in.ID) { // otherwise no CloseSession would end the fetch
-			d.orders[in.ID] = in.Order
-			restriction := d.restrictions[in.ID]
-			in.May, in.Audience, in.Public = restriction.May, restriction.Audience, restriction.Public
-			d.stepSwap(ctx, swap.Begin{Session: in.ID, Root: in.Root})
-			d.stepSwarm(ctx, in)
-		}
+		d.step(ctx, in)
+	case bitswap.Received:
+		d.hearWants(in)
+		d.step(ctx, in)
 	case swarm.Served:
 		delete(d.writes, in.Seq)
-		d.stepSwarm(ctx, in)
+		d.step(ctx, in)
 	case swarm.Loaded:
 		d.loaded(ctx, in)
-	case swarm.Event:
-		d.stepSwarm(ctx, in)
+	case web.Got:
+		delete(d.gets, in.Seq)
+		d.step(ctx, in)
+	default:
+		d.step(ctx, in)
 	}
 }
 
-// held tells both machines of newly stored blocks.
-func (d *driver) held(ctx context.Context, e swap.Held) {
-	d.stepSwap(ctx, e)
-	same := swarm.Held{Blocks: make([]swarm.Sized, len(e.Blocks))}
-	for i, b := range e.Blocks {
-		same.Blocks[i] = swarm.Sized(b)
-	}
-	d.stepSwarm(ctx, same)
-}
-
-// next returns when a machine needs its next Wake, or zero if neither does.
-func (d *driver) next() time.Time {
-	a, b := d.swap.Next(), d.swarm.Next()
-	if a.IsZero() {
-		return b
-	}
-	if !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}
-
-func (d *driver) wake(ctx context.Context) {
-	d.stepSwap(ctx, swap.Wake{})
-	d.stepSwarm(ctx, swarm.Wake{})
-}
-
-// applyLimits passes the current bandwidth limits to the machines.
+// applyLimits passes the current bandwidth limits to the engine.
 func (d *driver) applyLimits(ctx context.Context) {
 	l := d.x.Limits()
-	d.upLimit.Set(l.UpBytesPerSec)
-	d.downLimit.Set(l.DownBytesPerSec)
-	d.wake(ctx)
+	d.step(ctx, engine.Limits{Up: l.UpBytesPerSec, Down: l.DownBytesPerSec})
 }
 
 // changeLimits applies new limits, under which other peers may be near.
 func (d *driver) changeLimits(ctx context.Context) {
-	for _, p := range slices.Sorted(maps.Keys(d.remotes)) {
+	for _, p := range slices.Sorted(maps.Keys(d.bitswapPeers)) {
 		d.refresh(ctx, p)
 	}
 	d.applyLimits(ctx)
 }
 
-// stepSwap feeds the swap machine an event and carries out its actions.
-func (d *driver) stepSwap(ctx context.Context, e swap.Event) {
-	x := d.x
-	for _, a := range d.swap.Step(time.Now(), e) {
-		switch a := a.(type) {
-		case swap.Send:
-			d.send(ctx, a)
-		case swap.Look:
-			d.async(ctx, func() any { return x.look(ctx, a) })
-		case swap.Recheck:
-			x.Announce(a.Cids...)
-		case swap.Serve:
-			if r := d.remotes[a.Peer]; r != nil {
-				d.async(ctx, func() any { return x.serve(ctx, r, a) })
-			}
-		case swap.Deliver:
-			d.deliver(received{Block: a.Block}, a.From, nil)
-		case swap.Fail:
-			d.later(func() { d.failWant(ctx, a) })
-		case swap.Find:
-			d.find(ctx, a)
-		case swap.StopFind:
-			if cancel := d.finds[a.Cid]; cancel != nil {
-				cancel()
-			}
-		case swap.Dial:
-			d.async(ctx, func() any { return x.dial(ctx, a.Peer) })
-		case swap.Report:
-			x.report(a.Peer, a.Fault)
-		case swap.Ban:
-			d.ban(ctx, a.Peer, a.For)
-		}
+// step feeds the engine an event and begins its actions. None of them steps the engine, which would overwrite the rest.
+func (d *driver) step(ctx context.Context, event any) {
+	for _, action := range d.engine.Step(time.Now(), event) {
+		d.begin(ctx, action)
 	}
 }
 
-// stepSwarm feeds the swarm machine an event and carries out its actions.
-func (d *driver) stepSwarm(ctx context.Context, e swarm.Event) {
+func (d *driver) begin(ctx context.Context, action machine.Action) {
 	x := d.x
-	for _, a := range d.swarm.Step(time.Now(), e) {
-		switch a := a.(type) {
-		case swarm.Send:
-			d.sendFrames(ctx, a)
-		case swarm.Load:
-			d.async(ctx, func() any { return x.load(ctx, a) })
-		case swarm.Check:
-			d.async(ctx, func() any { return x.check(ctx, a) })
-		case swarm.ServeNodes:
-			if m := d.members[a.Peer]; m != nil {
-				leaves := d.swarm.Leaves(a.Key)
-				d.beginWrite(ctx, a.Seq, write{channel: channelID{a.Peer, a.Channel}}, func(ctx context.Context) swarm.Served { return x.serveNodes(ctx, m, a, leaves) })
-			}
-		case swarm.Serve:
-			if m := d.members[a.Peer]; m != nil {
-				d.beginLeaves(ctx, m, a)
-			}
-		case swarm.ServeSlice:
-			if m := d.members[a.Peer]; m != nil {
-				d.beginWrite(ctx, a.Seq, write{channel: channelID{a.Peer, a.Slice.Channel}}, func(ctx context.Context) swarm.Served { return x.serveSlice(ctx, m, a) })
-			}
-		case swarm.Join:
-			d.async(ctx, func() any { return x.join(ctx, a) })
-		case swarm.Deliver:
-			d.deliverAndCancel(ctx, a)
-		case swarm.Settled:
-			d.later(func() { d.reroute(ctx, a.IDs) })
-		case swarm.Lack:
-			d.handOverToSwap(ctx, a)
-		case swarm.Report:
-			x.report(a.Peer, a.Fault)
-			if a.Fault == fault.ExchangeStall {
-				d.checkControl(ctx, a.Peer)
-			}
-		case swarm.Ban:
-			d.ban(ctx, a.Peer, a.For)
+	switch a := action.(type) {
+	case machine.Report:
+		x.report(a.Peer, a.Fault)
+	case machine.Ban:
+		d.ban(ctx, a.Peer)
+
+	case fetch.Deliver:
+		d.deliver(a)
+	case fetch.Fail:
+		x.fail(a)
+	case fetch.Find:
+		d.find(ctx, a)
+	case fetch.StopFind:
+		cancelIfRunning(d.finds, a.Cid)
+	case fetch.Dial:
+		d.async(ctx, func() any { return x.dial(ctx, a.Peer) })
+	case fetch.Probe:
+		d.probe(ctx, a.Peer)
+	case fetch.Join:
+		d.async(ctx, func() any { return x.join(ctx, a) })
+
+	case bitswap.Send:
+		d.send(ctx, a)
+	case bitswap.Look:
+		d.async(ctx, func() any { return x.look(ctx, a) })
+	case bitswap.Recheck:
+		x.Announce(a.Cids...)
+	case bitswap.Serve:
+		if p := d.bitswapPeers[a.Peer]; p != nil {
+			d.async(ctx, func() any { return x.serve(ctx, p, a) })
 		}
+	case bitswap.Answer:
+		d.answerInquiries(a)
+
+	case swarm.Send:
+		d.sendFrames(ctx, a)
+	case swarm.Load:
+		d.async(ctx, func() any { return x.load(ctx, a) })
+	case swarm.Check:
+		d.async(ctx, func() any { return x.check(ctx, a) })
+	case swarm.ServeNodes:
+		d.beginNodes(ctx, a)
+	case swarm.Serve:
+		d.beginLeaves(ctx, a)
+	case swarm.ServeSlice:
+		d.beginSlice(ctx, a)
+
+	case web.Get:
+		d.get(ctx, a)
+	case web.Stop:
+		cancelIfRunning(d.gets, a.Seq)
+	}
+}
+
+func cancelIfRunning[K comparable](running map[K]context.CancelFunc, key K) {
+	if cancel := running[key]; cancel != nil {
+		cancel()
+	}
+}
+
+// deliver hands a block on, and tags its sender so that the connection manager trims others first.
+func (d *driver) deliver(a fetch.Deliver) {
+	if d.x.failIfDenied(a.Block.Cid()) {
+		return
+	}
+	d.kept += d.x.deliver(received{a.Block, d.buffer, a.Mixed}, a.From, a.Sessions)
+	if p := d.bitswapPeers[a.From]; p != nil && !p.tagged {
+		p.tagged = true
+		d.x.host.ConnManager().TagPeer(a.From, connTag, connValue)
+	}
+}
+
+// deliverStored hands out a block that has reached the store without the exchange, and withdraws the wants for it.
+func (d *driver) deliverStored(ctx context.Context, b block.Block) {
+	for _, w := range d.x.takeWaiting(b.Cid()) {
+		d.step(ctx, fetch.Drop{Session: w.s.id, Cids: []cid.Cid{b.Cid()}})
+		w.wake(result{b: b, unproven: true})
 	}
 }

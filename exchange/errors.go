@@ -9,24 +9,24 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 )
 
 // Phase is the stage at which a fetch failed.
-type Phase = swap.Phase
+type Phase = fetch.Phase
 
 // The phases.
 const (
-	PhaseNoPeers     = swap.PhaseNoPeers
-	PhaseNoProviders = swap.PhaseNoProviders
-	PhaseUndialable  = swap.PhaseUndialable
-	PhaseRefused     = swap.PhaseRefused
-	PhaseStalled     = swap.PhaseStalled
+	PhaseNoPeers     = fetch.PhaseNoPeers
+	PhaseNoProviders = fetch.PhaseNoProviders
+	PhaseUndialable  = fetch.PhaseUndialable
+	PhaseRefused     = fetch.PhaseRefused
+	PhaseStalled     = fetch.PhaseStalled
 )
 
 // Reason holds the phase of a failed fetch, and the counts of its providers and requests.
-type Reason = swap.Reason
+type Reason = fetch.Reason
 
 // NotFoundError describes a failed fetch and the attempts that were made. It matches [block.ErrNotFound].
 type NotFoundError struct {

@@ -6,8 +6,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/internal/exchange/source"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
 // slowTime is how long a message must last to make its path busy, and how recent the bytes of a flowing path are.
@@ -21,10 +23,11 @@ func (x *Exchange) firstRTT(p peer.ID) time.Duration {
 	return netpath.Of(x.host, p).RTT
 }
 
-// path estimates the path from a peer, for both machines.
-func (x *Exchange) path(p peer.ID) source.Path {
+// path estimates the path from a peer.
+func (x *Exchange) path(p peer.ID) fetch.Path {
 	e := netpath.Of(x.host, p)
-	path := source.Path{Delay: e.Timeout(0), Flowing: e.HeardSince(time.Now().Add(-slowTime))}
+	path := fetch.Path{Delay: e.Timeout(0), Flowing: e.HeardSince(time.Now().Add(-slowTime))}
+	path.Alive = liveness.Of(x.host, p) == silence.Moving
 
 	x.mu.Lock()
 	defer x.mu.Unlock()

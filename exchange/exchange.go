@@ -7,9 +7,9 @@
 //
 // # Design
 //
-// Two state machines make all decisions: internal/exchange/swap for single blocks, and internal/exchange/swarm for DAGs. This package
-// is their driver. Run's goroutine, the loop, owns both machines and waits only for events. All I/O and hashing run
-// elsewhere and report back as events. Read driver.go first.
+// One state machine makes all decisions: internal/exchange/engine. This package is its driver. Run's goroutine, the
+// loop, owns the engine and waits only for events. All I/O and hashing run elsewhere and report back as events. Read
+// driver.go first.
 //
 // Bitswap names each block by its CID. In the swarm protocol a peer first sends the DAG's inner nodes, from which
 // both sides number the leaves (internal/exchange/skeleton), so that a few bytes can request or announce thousands of them.
@@ -20,20 +20,14 @@
 //
 // # The path of a block
 //
-//  1. A Session posts a want or a fetch to the loop (session.go, fetch.go).
-//  2. The swarm machine claims the leaves of the DAGs that it fetches. The other blocks go to swap, which asks by
-//     CID and searches for providers (dispatch.go, find.go), or to providers that speak HTTP (http_providers.go). A
-//     block that arrives one way is not requested the other way.
-//  3. swarm/choose.go picks the peer for a leaf, and swarm/rarest.go the leaf. For both machines,
-//     internal/exchange/source sets each peer's pipeline depth, timeout and backoff. A silent peer loses its requests
-//     in swarm/deadline.go and swap/stall.go. A slow one loses them in each machine's choose.go: swarm waits until
-//     its cancel is confirmed, and swap asks the next peer at once. estimate.go tells both of each path. A leaf that
-//     has partly arrived continues at its offset (swarm/resume.go). A crowd passes on slices of leaves (slices.go).
-//  4. Requests leave through stream.go. For a swarm's peers that speak only bitswap, bitswap_peer.go translates
-//     them; dialect.go adapts to boxo and Helia.
-//  5. At the other end, internal/exchange/upload schedules the replies of both protocols, and flow/congestion.go
-//     keeps the bottleneck's queue short. outgoing.go reads and sends the blocks, on the connection that paths.go names.
-//  6. Arriving messages are decoded under limits (inbound.go, frames.go) and hashed (hash.go). Waiting Gets return
+//  1. A Session posts a want or a DAG to the loop (session.go, fetch.go).
+//  2. internal/exchange/fetch chooses a source. The driver tells it of peers (peers.go) and of their paths (estimate.go),
+//     and looks up providers for it (find.go).
+//  3. Requests leave through stream.go (swarm_peer.go, bitswap_peer.go), or over HTTP (http_providers.go). dialect.go
+//     adapts to boxo and Helia.
+//  4. At the other end, internal/exchange/upload schedules the replies of both protocols. outgoing.go and slices.go read
+//     and send the blocks, on the connection that paths.go names.
+//  5. Arriving messages are decoded under limits (inbound.go, frames.go) and hashed (hash.go). Waiting Gets return
 //     at once, while a bounded queue of writes stores the blocks (save.go).
 //
 // access.go, screen.go and deny.go restrict which blocks are named to a peer, served and stored.
@@ -41,7 +35,6 @@
 // # Terms
 //
 //   - In a DAG, a node is an inner block, and a leaf is a block without links.
-//   - A member is a connected peer that speaks the swarm protocol.
 //   - A channel is one peer's fetch of one DAG from another, numbered within their control stream.
 //   - A near peer has a loopback or private address and a LAN's round trip, and is exempt from the bandwidth limits (near.go).
 package exchange
@@ -70,7 +63,8 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/internal/base/memsize"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
@@ -175,9 +169,9 @@ type Exchange struct {
 	wantedHashes    wantedHashes
 	saves           chan struct{} // holds a token when queue may not be empty
 	offers          offers
-	publicProviders publicProviders
+	publicProviders *publicProviders
 	changed         changed
-	states          stateCache
+	sliced          *leafCache
 	idle            sync.Pool    // of *outgoing
 	buffers         recycle.Pool // of inbound messages
 	asked           sync.Map     // the connected peers that were asked for a block over bitswap
@@ -220,33 +214,34 @@ func New(h host.Host, o Options) *Exchange {
 	o.unsavedSizeMax = max(o.unsavedSizeMax, 2*wire.MessageSizeMax)
 
 	return &Exchange{
-		host:         h,
-		o:            o,
-		log:          o.Logger.With("part", "exchange"),
-		lan:          lanConns{onLAN: make(map[network.Conn]bool)},
-		newSeed:      rand.Uint64,
-		inputs:       make(chan any, inputsMax),
-		stopped:      make(chan struct{}),
-		unsaved:      semaphore.NewWeighted(o.unsavedSizeMax),
-		dials:        semaphore.NewWeighted(dialsMax),
-		gathering:    semaphore.NewWeighted(1),
-		hashes:       make(chan hashJob, block.BatchSize()-1),
-		states:       newStateCache(),
-		missGate:     newMissGate(),
-		wantedHashes: newWantedHashes(),
-		saves:        make(chan struct{}, 1),
-		changed:      changed{ready: make(chan struct{}, 1), peers: make(map[peer.ID]bool)},
-		waiting:      make(map[cid.Cid][]*waiter),
-		pending:      make(map[cid.Cid]received),
-		saved:        recentlySaved{has: make(map[cid.Cid]bool)},
-		sessions:     make(map[uint64]*Session),
-		inbound:      make(map[peer.ID]*inbound),
-		receptions:   make(map[channelID]*reception),
-		banned:       make(map[peer.ID]time.Time),
-		preferred:    make(map[peer.ID]bool),
-		up:           newPacer(o.Limits.UpBytesPerSec, paceBurst),
-		brake:        newPacer(0, brakeBurst),
-		down:         newPacer(o.Limits.DownBytesPerSec, paceBurst),
+		host:            h,
+		o:               o,
+		log:             o.Logger.With("part", "exchange"),
+		lan:             lanConns{onLAN: make(map[network.Conn]bool)},
+		newSeed:         rand.Uint64,
+		inputs:          make(chan any, inputsMax),
+		stopped:         make(chan struct{}),
+		unsaved:         semaphore.NewWeighted(o.unsavedSizeMax),
+		dials:           semaphore.NewWeighted(dialsMax),
+		gathering:       semaphore.NewWeighted(1),
+		hashes:          make(chan hashJob, block.BatchSize()-1),
+		sliced:          newLeafCache(),
+		missGate:        newMissGate(),
+		wantedHashes:    newWantedHashes(),
+		publicProviders: newPublicProviders(),
+		saves:           make(chan struct{}, 1),
+		changed:         changed{ready: make(chan struct{}, 1), peers: make(map[peer.ID]bool)},
+		waiting:         make(map[cid.Cid][]*waiter),
+		pending:         make(map[cid.Cid]received),
+		saved:           recentlySaved{has: make(map[cid.Cid]bool)},
+		sessions:        make(map[uint64]*Session),
+		inbound:         make(map[peer.ID]*inbound),
+		receptions:      make(map[channelID]*reception),
+		banned:          make(map[peer.ID]time.Time),
+		preferred:       make(map[peer.ID]bool),
+		up:              newPacer(o.Limits.UpBytesPerSec, paceBurst),
+		brake:           newPacer(0, brakeBurst),
+		down:            newPacer(o.Limits.DownBytesPerSec, paceBurst),
 	}
 }
 
@@ -267,6 +262,7 @@ func (x *Exchange) Run(ctx context.Context) error {
 	}
 
 	// Deferred calls run in reverse: the tasks are cancelled first, and waited for last.
+	defer x.sliced.clear()
 	defer x.wait()
 	defer close(x.stopped) // before wait: tasks may be posting
 	defer cancel()
@@ -349,12 +345,12 @@ func (x *Exchange) Announce(cids ...cid.Cid) {
 }
 
 func (x *Exchange) announce(ctx context.Context, cids []cid.Cid) {
-	var held swap.Held
+	var held engine.Held
 	for _, c := range cids {
 		if size, err := x.o.Store.Size(ctx, c); err == nil {
-			held.Blocks = append(held.Blocks, swap.Sized{Cid: c, Size: size})
+			held.Blocks = append(held.Blocks, machine.Sized{Cid: c, Size: size})
 		}
-		if len(x.stillWanted([]cid.Cid{c})) > 0 {
+		if x.hasWaiter(c) {
 			if b, err := x.o.Store.Get(ctx, c); err == nil {
 				x.post(ctx, func(ctx context.Context, d *driver) { d.deliverStored(ctx, b) })
 			}

@@ -7,14 +7,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// SetSeed makes the random choices of the state machines depend on seed. Call it before Run.
+// SetSeed makes the random choices of the engine depend on seed. Call it before Run.
 func (x *Exchange) SetSeed(seed uint64) { x.newSeed = rand.New(rand.NewPCG(seed, 0)).Uint64 }
 
-// Rejoin restarts a member without a pause, as happens when a direct connection replaces a relayed one.
+// Rejoin restarts the swarm protocol with a peer, without a pause, as happens when a direct connection replaces a relayed one.
 func (x *Exchange) Rejoin(ctx context.Context, p peer.ID) {
 	x.post(ctx, func(ctx context.Context, d *driver) {
-		d.dropMember(ctx, p)
-		d.later(func() { d.refresh(ctx, p) })
+		d.interrupt(ctx, p)
+		d.refresh(ctx, p)
 	})
 }
 

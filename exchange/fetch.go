@@ -8,8 +8,8 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
-	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
 
 // FetchOptions selects which blocks of a DAG to fetch, and their order. The zero value fetches all of them, rarest
@@ -34,15 +34,15 @@ func (s *Session) FetchDAG(root cid.Cid, o FetchOptions) {
 	if block.Check(root) != nil || s.x.o.Links == nil {
 		return
 	}
-	e := swarm.Fetch{ID: s.id, Root: root, Eager: o.Eager, Stops: slices.Clone(o.Stops[:min(len(o.Stops), StopsMax)])}
+	e := fetch.DAG{Session: s.id, Root: root, Eager: o.Eager, Stops: slices.Clone(o.Stops[:min(len(o.Stops), StopsMax)])}
 	switch {
 	case o.OnDemand:
-		e.Order = swarm.Parts
+		e.Order = fetch.OnDemand
 	case o.Sequential:
-		e.Order = swarm.Forward
+		e.Order = fetch.Forward
 	}
 	s.root.Store(&root)
-	s.x.post(context.Background(), e)
+	s.tell(e)
 }
 
 // AwaitNodes waits until all inner nodes of the session's DAG have arrived, or no peer sends them in time. It returns
@@ -58,7 +58,7 @@ func (s *Session) AwaitNodes(ctx context.Context) error {
 // endNodeWaits answers the calls of AwaitNodes that have nothing more to wait for.
 func (d *driver) endNodeWaits() {
 	for done, session := range d.nodeWaits {
-		if !d.swarm.ExpectsNodes(session) {
+		if !d.engine.Downloads.ExpectsNodes(session) {
 			close(done)
 			delete(d.nodeWaits, done)
 		}

@@ -3,62 +3,42 @@ package exchange
 import (
 	"context"
 	"fmt"
-	"slices"
 
-	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
+	"github.com/p2pnode/p2pnode/internal/exchange/web"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 )
 
 // find begins a search for providers.
-func (d *driver) find(ctx context.Context, a swap.Find) {
+func (d *driver) find(ctx context.Context, a fetch.Find) {
 	search, cancel := context.WithTimeout(ctx, findTime)
 	d.finds[a.Cid] = cancel
-	by := d.x.searchKey(a)
-	public := by == a.Cid && d.x.o.Public != nil && slices.ContainsFunc(a.Sessions, func(id uint64) bool { return d.maySearchPublic(id, a.Cid) })
 	d.async(ctx, func() any {
 		defer cancel()
-		// The search may be stopped, but the machine still waits for its end.
-		return d.x.find(search, a, by, public)
+		// The search may be stopped, but the engine still waits for its end.
+		return d.x.find(search, a)
 	})
 }
 
-// searchKey returns the CID that a search reveals to the Finder, and so to strangers: the block's own, unless a
-// session has set another with SearchBy. It is undefined if all sessions are restricted or closed.
-func (x *Exchange) searchKey(a swap.Find) (name cid.Cid) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for _, id := range a.Sessions {
-		switch s := x.sessions[id]; {
-		case s == nil:
-		case s.by.Defined():
-			return s.by
-		case s.may == nil:
-			name = a.Cid
-		}
-	}
-	return name
-}
-
-// find searches for the providers of a block under the key by. A public search uses Options.Public.
-func (x *Exchange) find(ctx context.Context, a swap.Find, by cid.Cid, public bool) swap.Found {
-	c, finder := a.Cid, x.o.Finder
+// find searches for the providers of a block under its key. A public search uses Options.Public.
+func (x *Exchange) find(ctx context.Context, a fetch.Find) fetch.Found {
+	c, finder, public := a.Cid, x.o.Finder, a.Public && x.o.Public != nil
 	if public {
 		finder = x.o.Public
 	}
-	e := swap.Found{Cid: c}
-	if !by.Defined() {
+	e := fetch.Found{Cid: c}
+	if !a.Key.Defined() {
 		return e
 	}
 
 	// Each provider is posted as soon as it is found, so that its dial need not wait for the end of the search.
-	for info, err := range finder.FindProviders(ctx, by) {
+	for info, err := range finder.FindProviders(ctx, a.Key) {
 		if err != nil {
 			e.Err = err
 			x.findErr.Store(&err)
@@ -74,7 +54,7 @@ func (x *Exchange) find(ctx context.Context, a swap.Find, by cid.Cid, public boo
 		if len(info.Addrs) > 0 {
 			x.host.Peerstore().AddAddrs(info.ID, info.Addrs, addrTime)
 		}
-		if x.post(ctx, swap.Provider{Cid: c, Peer: info.ID}) != nil {
+		if x.post(ctx, fetch.Provider{Cid: c, Peer: info.ID}) != nil {
 			break
 		}
 	}
@@ -83,12 +63,12 @@ func (x *Exchange) find(ctx context.Context, a swap.Find, by cid.Cid, public boo
 
 // notePublicProvider records a provider from a public search. It moves the provider's URLs out of info to the loop,
 // and reports whether the provider is also a peer to dial.
-func (x *Exchange) notePublicProvider(ctx context.Context, a swap.Find, info *peer.AddrInfo) bool {
+func (x *Exchange) notePublicProvider(ctx context.Context, a fetch.Find, info *peer.AddrInfo) bool {
 	if x.o.Web != nil && len(info.Addrs) > 0 {
 		var urls []string
 		urls, info.Addrs = x.o.Web.Split(info.Addrs)
 		if len(urls) > 0 {
-			x.post(ctx, func(ctx context.Context, d *driver) { d.foundURLs(ctx, a, urls) })
+			x.post(ctx, web.Providers{Cid: a.Cid, URLs: urls})
 		}
 		if len(info.Addrs) == 0 {
 			return false
@@ -99,7 +79,7 @@ func (x *Exchange) notePublicProvider(ctx context.Context, a swap.Find, info *pe
 }
 
 // dial connects to a provider, if need be at addresses newer than those of its record.
-func (x *Exchange) dial(ctx context.Context, p peer.ID) swap.DialFailed {
+func (x *Exchange) dial(ctx context.Context, p peer.ID) fetch.DialFailed {
 	err := x.dials.Acquire(ctx, 1)
 	if err == nil {
 		redial.DropUnpunched(x.host, p)
@@ -116,7 +96,7 @@ func (x *Exchange) dial(ctx context.Context, p peer.ID) swap.DialFailed {
 		x.log.Debug("dial provider", "peer", p, "err", err)
 	}
 	x.post(ctx, refresh{p})
-	return swap.DialFailed{Peer: p, Err: err} // of no effect if refresh found it up
+	return fetch.DialFailed{Peer: p, Err: err} // of no effect if refresh found it up
 }
 
 // connect makes one attempt to connect to a peer.
@@ -130,7 +110,7 @@ func (x *Exchange) connect(ctx context.Context, p peer.ID) error {
 // for good after a few seconds, and a peer that serves a crowd takes longer to answer.
 //
 // The swarm protocol is offered first. A peer that is known to speak only bitswap would be asked by CID for blocks that
-// cannot resume, and for the same ones again once it turns out to be a member.
+// cannot resume, and for the same ones again once it turns out to speak both.
 func (x *Exchange) negotiate(ctx context.Context, p peer.ID) error {
 	if err := x.agree(ctx, p, x.spoken()); err != nil {
 		return err

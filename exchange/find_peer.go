@@ -7,11 +7,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+	"golang.org/x/sync/semaphore"
 
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 )
 
 // A provider record outlives its provider's addresses by a day or two. So a provider that cannot be dialled is looked
@@ -20,8 +22,9 @@ import (
 const (
 	// relocatePause is the minimum time between two lookups of one provider.
 	relocatePause = time.Minute
-	// relocationsMax is how many providers are looked up at a time, and publicProvidersMax how many are remembered.
-	relocationsMax     = 8
+	// relocationsMax is how many providers are looked up at a time. Further ones wait.
+	relocationsMax = 8
+	// publicProvidersMax is how many of the latest providers are remembered.
 	publicProvidersMax = 4096
 )
 
@@ -34,51 +37,51 @@ type PublicRouter interface {
 
 // publicProviders are the providers that public searches have found. Only these may be looked up by ID.
 type publicProviders struct {
-	mu       sync.Mutex            // guards the following fields
-	lookedUp map[peer.ID]time.Time // zero if never
-	running  int
+	lookups *semaphore.Weighted
+
+	mu       sync.Mutex
+	lookedUp *simplelru.LRU[peer.ID, time.Time] // guarded by mu; zero if never
+}
+
+func newPublicProviders() *publicProviders {
+	lookedUp, _ := simplelru.NewLRU[peer.ID, time.Time](publicProvidersMax, nil) // it fails only without a size
+	return &publicProviders{lookups: semaphore.NewWeighted(relocationsMax), lookedUp: lookedUp}
 }
 
 func (l *publicProviders) add(p peer.ID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, known := l.lookedUp[p]; known {
-		return
-	}
-	if l.lookedUp == nil || len(l.lookedUp) == publicProvidersMax {
-		l.lookedUp = make(map[peer.ID]time.Time)
-	}
-	l.lookedUp[p] = time.Time{}
+	last, _ := l.lookedUp.Get(p)
+	l.lookedUp.Add(p, last)
 }
 
-// begin reports whether a provider may be looked up now. If so, end must follow.
-func (l *publicProviders) begin(p peer.ID) bool {
+// claim reports whether a provider may be looked up now, and starts its pause if so.
+func (l *publicProviders) claim(p peer.ID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	last, known := l.lookedUp[p]
-	if !known || time.Since(last) < relocatePause || l.running == relocationsMax {
+	last, known := l.lookedUp.Get(p)
+	if !known || time.Since(last) < relocatePause {
 		return false
 	}
-	l.lookedUp[p] = time.Now()
-	l.running++
+	l.lookedUp.Add(p, time.Now())
 	return true
-}
-
-func (l *publicProviders) end() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.running--
 }
 
 // relocate looks up a provider whose dial has failed, and reports whether it is connected at a new address.
 func (x *Exchange) relocate(ctx context.Context, p peer.ID) bool {
-	if x.connected(p) || !x.publicProviders.begin(p) {
+	if x.connected(p) || !x.publicProviders.claim(p) {
 		return false
 	}
-	defer x.publicProviders.end()
-	tried := x.host.Peerstore().Addrs(p)
-	lookup, cancel := context.WithTimeout(ctx, swap.UndialableTime)
+
+	// The wait for a turn is part of the lookup's time, since the want is owed an answer.
+	lookup, cancel := context.WithTimeout(ctx, fetch.UndialableTime)
 	defer cancel()
+	if x.publicProviders.lookups.Acquire(lookup, 1) != nil {
+		return false
+	}
+	defer x.publicProviders.lookups.Release(1)
+
+	tried := x.host.Peerstore().Addrs(p)
 	for info, err := range x.o.Public.FindPeer(lookup, p) {
 		fresh := slices.DeleteFunc(slices.Clone(info.Addrs), func(a ma.Multiaddr) bool { return ma.Contains(tried, a) })
 		if err != nil {

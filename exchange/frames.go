@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/partial"
 	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
@@ -57,7 +58,7 @@ func (r *inStream) takeFrame(ctx context.Context, buf []byte) (blocks bool, err 
 	return false, x.post(ctx, func(ctx context.Context, d *driver) { d.receiveControl(ctx, p, r.stream, f) })
 }
 
-// leavesOf returns a frame's cost for the rate limit inbound.leaves: the number of leaves that the machine must look at.
+// leavesOf returns a frame's cost for the rate limit inbound.leaves: the number of leaves that the engine must look at.
 func leavesOf(f frame.Frame) int {
 	var list []frame.Range
 	switch f := f.(type) {
@@ -89,7 +90,7 @@ type channelID struct {
 
 // reception is the state for verifying the nodes and leaves that arrive on a channel that this side has opened.
 type reception struct {
-	key swarm.Key
+	key skeleton.Key
 
 	mu       sync.Mutex // guards the following fields
 	walk     *skeleton.Walk
@@ -101,7 +102,7 @@ type reception struct {
 	credit   int           // bytes that it may still push
 }
 
-// brokenWalk is a walk whose channel has ended with its member. Only the same peer continues it, because the leaves in
+// brokenWalk is a walk whose channel has ended with the peer's streams. Only the same peer continues it, because the leaves in
 // it rest on that peer's word.
 type brokenWalk struct {
 	peer     peer.ID
@@ -123,8 +124,8 @@ func (d *driver) keepWalk(p peer.ID, r *reception) {
 
 // openChannel prepares for the answers to an Open, and returns it as it is to be sent.
 func (d *driver) openChannel(p peer.ID, f frame.Open) frame.Open {
-	key := swarm.NewKey(f.Root, f.Stops)
-	r := &reception{key: key, leaves: d.swarm.Leaves(key)}
+	key := skeleton.NewKey(f.Root, f.Stops)
+	r := &reception{key: key, leaves: d.engine.Swarm.Leaves(key)}
 	if f.Nodes {
 		r.walk, r.pushes, r.credit = skeleton.New(f.Root, f.Stops...), true, f.Credit
 	}
@@ -168,7 +169,7 @@ func (x *Exchange) receptionOf(p peer.ID, channel uint32) *reception {
 	return x.receptions[channelID{p, channel}]
 }
 
-// loaded gives the receptions a DAG's leaves, before the machine learns them.
+// loaded gives the receptions a DAG's leaves, before the engine learns them.
 func (d *driver) loaded(ctx context.Context, e swarm.Loaded) {
 	for _, r := range d.x.receptions {
 		if r.key == e.Key && e.Err == nil {
@@ -177,7 +178,7 @@ func (d *driver) loaded(ctx context.Context, e swarm.Loaded) {
 			r.mu.Unlock()
 		}
 	}
-	d.stepSwarm(ctx, e)
+	d.step(ctx, e)
 }
 
 // takeNodes verifies nodes against the walk of the channel.
@@ -189,7 +190,7 @@ func (x *Exchange) takeNodes(ctx context.Context, p peer.ID, f frame.Nodes) erro
 	nodes, err := x.verify(r, f.Items)
 	switch {
 	case errors.Is(err, errDeniedPart):
-		return x.leaveSwarm(ctx, r.key)
+		return x.post(ctx, fetch.Denied{Key: r.key}) // the peer is not at fault
 	case err != nil:
 		return x.post(ctx, swarm.Indexed{Peer: p, Channel: f.Channel, Err: err})
 	case len(nodes) == 0:
@@ -202,7 +203,7 @@ func (x *Exchange) takeNodes(ctx context.Context, p peer.ID, f frame.Nodes) erro
 	if err := x.unsaved.Acquire(ctx, size); err != nil {
 		return err
 	}
-	return x.post(ctx, arrival{event: walked{swarm.Walked{Peer: p, Channel: f.Channel}, nodes}, size: size})
+	return x.post(ctx, arrival{event: swarm.Walked{Peer: p, Channel: f.Channel, Nodes: nodes}, size: size})
 }
 
 // verify checks items against the next steps of the walk, and returns the nodes among them, or none if no walk is
@@ -323,7 +324,7 @@ func (x *Exchange) takeLeaf(ctx context.Context, p peer.ID, f frame.Block, buffe
 	return x.hash(ctx, hashJob{size: int64(len(f.Data)), leaf: unverified{Block: f, from: p, cid: c, buffer: buffer}})
 }
 
-// takePart joins the end of a leaf to the beginning that the machine has kept, and queues the whole for verification.
+// takePart joins the end of a leaf to the beginning that the engine has kept, and queues the whole for verification.
 // Any other part answers no request.
 func (x *Exchange) takePart(ctx context.Context, p peer.ID, f frame.Part) error {
 	r := x.receptionOf(p, f.Channel)
@@ -331,7 +332,7 @@ func (x *Exchange) takePart(ctx context.Context, p peer.ID, f frame.Part) error 
 		return nil
 	}
 	base, err := call(ctx, x, func(_ context.Context, d *driver, reply chan<- partial.Prefix) {
-		reply <- d.swarm.Base(p, f.Channel, f.Number)
+		reply <- d.engine.Swarm.Base(p, f.Channel, f.Number)
 	})
 	if err != nil {
 		return err

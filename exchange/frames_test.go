@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 // TestLeafBesideIndex: a leaf may come on one stream while the loop is still to be told, because of
@@ -21,8 +22,8 @@ func TestLeafBesideIndex(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		dag := newDAG(t, 2, true)
-		x := New(nil, Options{Links: func(block.Block) ([]cid.Cid, error) { return dag.leaves, nil }})
+		first, second := must.Get(block.New([]byte("0"), block.Prefix{Codec: cid.Raw})), must.Get(block.New([]byte("1"), block.Prefix{Codec: cid.Raw}))
+		x := New(nil, Options{Links: func(block.Block) ([]cid.Cid, error) { return []cid.Cid{first.Cid(), second.Cid()}, nil }})
 		x.inputs, x.hashes = make(chan any), make(chan hashJob) // the loop has much to do
 		newDriver(x).openChannel("p", frame.Open{Channel: 1, Root: root.Cid(), Nodes: true, Credit: 100})
 
@@ -37,14 +38,14 @@ func TestLeafBesideIndex(t *testing.T) {
 		read(func(ctx context.Context) error {
 			return x.takeNodes(ctx, "p", frame.Nodes{Channel: 1, Items: []frame.Item{{Data: root.RawData()}}})
 		})
-		if _, ok := (<-x.inputs).(arrival).event.(walked); !ok {
+		if _, ok := (<-x.inputs).(arrival).event.(swarm.Walked); !ok {
 			t.Fatal("the root was not taken for a node")
 		}
 		read(func(ctx context.Context) error {
 			return x.takeIndex(ctx, "p", frame.Index{Channel: 1, Nodes: 1, Leaves: 2, Pushed: 1})
 		})
 		read(func(ctx context.Context) error {
-			return x.takeLeaf(ctx, "p", frame.Block{Channel: 1, Number: 0, Data: dag.blocks[0].RawData()}, nil)
+			return x.takeLeaf(ctx, "p", frame.Block{Channel: 1, Number: 0, Data: first.RawData()}, nil)
 		})
 		select {
 		case <-x.hashes:

@@ -10,9 +10,9 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/partial"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
 
@@ -20,7 +20,7 @@ import (
 type hashJob struct {
 	size     int64
 	leaf     unverified
-	identify func() swap.Received // nil for a leaf
+	identify func() bitswap.Received // nil for a leaf
 }
 
 // unverified is a leaf as a peer has sent it.
@@ -133,8 +133,8 @@ func (k *wantedHashes) has(p cid.Prefix) bool {
 }
 
 // add records the hash functions of outgoing wants.
-func (k *wantedHashes) add(entries []swap.Entry) {
-	until := time.Now().Add(swap.RecentTime)
+func (k *wantedHashes) add(entries []bitswap.Entry) {
+	until := time.Now().Add(bitswap.RecentTime)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, e := range entries {

@@ -7,22 +7,22 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
 
 // TestHashBatch: in a batch each job gets its own verdict, and a lone job waits for no other.
 func TestHashBatch(t *testing.T) {
-	const corrupt, bitswap = 3, 5
+	const corrupt, message = 3, 5
 	job := func(i int) hashJob {
 		b, _ := block.New(make([]byte, 1+i), block.Prefix{Codec: cid.Raw})
 		j := hashJob{size: int64(b.Size()), leaf: unverified{Block: frame.Block{Number: i, Data: b.RawData()}, from: "p", cid: b.Cid()}}
 		switch i {
 		case corrupt:
 			j.leaf.Data = []byte("evil")
-		case bitswap:
-			j.identify = func() swap.Received { return swap.Received{JunkSize: i} }
+		case message:
+			j.identify = func() bitswap.Received { return bitswap.Received{JunkSize: i} }
 		}
 		return j
 	}
@@ -45,8 +45,8 @@ func TestHashBatch(t *testing.T) {
 					ok = e.Number != corrupt && e.Block.Size() == 1+e.Number && a.size == int64(1+e.Number)
 				case swarm.Corrupt:
 					ok = e.Number == corrupt
-				case swap.Received:
-					ok = e.JunkSize == bitswap
+				case bitswap.Received:
+					ok = e.JunkSize == message
 				}
 				if !ok {
 					t.Errorf("wrong event %+v", a)

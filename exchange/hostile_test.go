@@ -3,6 +3,7 @@ package exchange_test
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -333,13 +334,20 @@ func TestLateBlock(t *testing.T) {
 		unasked := cids[5]
 		h, slow := w.host(100*mbit, 100*mbit), w.host(100*mbit, 100*mbit)
 		x := w.run(h, exchange.Options{OnFault: j.Report})
-		answering(t, slow, func(wire.Entry) *wire.Payload { return nil })
+		var asked sync.Map // by CID, the end of the download that waits for it
+		answering(t, slow, func(e wire.Entry) *wire.Payload {
+			if cancel, ok := asked.Load(e.Cid); ok {
+				time.AfterFunc(time.Second, cancel.(context.CancelFunc))
+			}
+			return nil
+		})
 		connect(t, h, slow)
 		synctest.Wait()
 		for _, c := range cids[:5] {
-			ctx, cancel := context.WithTimeout(w.ctx, time.Second)
-			if _, err := x.Session(ctx).Get(ctx, c); err == nil {
-				t.Fatal("somebody has it")
+			ctx, cancel := context.WithCancel(w.ctx)
+			asked.Store(c, cancel)
+			if _, err := x.Session(ctx).Get(ctx, c); !errors.Is(err, context.Canceled) {
+				t.Fatalf("the peer was not asked: %v", err)
 			}
 			cancel()
 		}

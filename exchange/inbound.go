@@ -16,9 +16,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
-	"github.com/p2pnode/p2pnode/internal/exchange/source"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
@@ -242,7 +242,7 @@ func isTimeout(err error) bool {
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-// receiving tells the machine of the stream's protocol that have of a message's length bytes are here, size of them new.
+// receiving tells the engine that have of a message's length bytes are here, size of them new.
 func (r *inStream) receiving(ctx context.Context, size, have, length int) {
 	if carriesFrames(r.stream) {
 		var head frame.Frame
@@ -251,7 +251,7 @@ func (r *inStream) receiving(ctx context.Context, size, have, length int) {
 		}
 		r.x.post(ctx, swarm.Receiving{Peer: r.peer, Size: size, Left: length - have, Head: head})
 	} else {
-		r.x.post(ctx, swap.Receiving{Peer: r.peer, Size: size})
+		r.x.post(ctx, bitswap.Receiving{Peer: r.peer, Size: size, Left: length - have})
 	}
 }
 
@@ -260,8 +260,8 @@ func (r *inStream) timeLeft(have int, elapsed time.Duration) time.Duration {
 	if !r.isSource {
 		return timeFor(have) - elapsed
 	}
-	behind := elapsed - source.TimeAtRateMin(have)
-	return source.OutageMax - max(0, behind)
+	behind := elapsed - fetch.TimeAtRateMin(have)
+	return fetch.OutageMax - max(0, behind)
 }
 
 // read reads one message, reports its progress, and passes it to take. A small message never waits
@@ -292,7 +292,7 @@ func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) 
 
 	// pay waits until the download limit admits the first have bytes of the message.
 	begun := time.Now()
-	told, counted := begun, 0 // when the machine last heard of progress, and of how many bytes
+	told, counted := begun, 0 // when the engine last heard of progress, and of how many bytes
 	paid := 0
 	pay := func(have int) {
 		if x.down.get() > 0 && !x.isNear(s.Conn()) {
@@ -358,7 +358,7 @@ func (r *inStream) takeMessage(ctx context.Context, buf []byte) (blocks bool, er
 			size += len(payloads[i].Data)
 		}
 		blocks = true
-		return r.x.hash(ctx, hashJob{size: int64(size), identify: func() swap.Received { return r.identify(payloads, size) }})
+		return r.x.hash(ctx, hashJob{size: int64(size), identify: func() bitswap.Received { return r.identify(payloads, size) }})
 	})
 	return blocks, err
 }
@@ -366,10 +366,10 @@ func (r *inStream) takeMessage(ctx context.Context, buf []byte) (blocks bool, er
 // takeLists passes a bitswap message's wantlist entries and its HAVEs and DONT_HAVEs to the driver, as one event. It
 // first waits for the rate limits, which slows the reading from a peer that sends too many.
 func (r *inStream) takeLists(ctx context.Context, m *wire.Message) error {
-	e := swap.Received{Peer: r.peer, Conn: r.stream.Conn().ID(), Full: m.Full, Entries: make([]swap.Entry, len(m.Entries))}
+	e := bitswap.Received{Peer: r.peer, Conn: r.stream.Conn().ID(), Full: m.Full, Entries: make([]bitswap.Entry, len(m.Entries))}
 	wants := 0
 	for i, entry := range m.Entries {
-		e.Entries[i] = swap.Entry(entry)
+		e.Entries[i] = bitswap.Entry(entry)
 		if !entry.Cancel {
 			wants++
 		}
@@ -394,8 +394,8 @@ func (r *inStream) takeLists(ctx context.Context, m *wire.Message) error {
 }
 
 // identify hashes payloads of size bytes in all, except those with a hash function that no recent want has used.
-func (r *inStream) identify(payloads []wire.Payload, size int) swap.Received {
-	e := swap.Received{Peer: r.peer}
+func (r *inStream) identify(payloads []wire.Payload, size int) bitswap.Received {
+	e := bitswap.Received{Peer: r.peer}
 	for _, p := range payloads {
 		if !r.x.wantedHashes.has(p.Prefix) {
 			e.JunkSize += len(p.Data)

@@ -9,7 +9,7 @@ import (
 
 // Limits on the resources that strangers, or a fast network, can use.
 const (
-	inputsMax = 1024 // events that wait for the machine
+	inputsMax = 1024 // events that wait for the engine
 	// readersMax is how many streams of a peer are read at a time. Others wait for up to turnTime instead of being
 	// reset, because boxo opens a stream for every few blocks and never resends the blocks of a reset one.
 	// streamsMax exceeds the number of streams that our open wants can cause.
@@ -43,7 +43,7 @@ const (
 	nodesSize = 32 << 10
 	// controlSize is the size assumed for control frames when their write deadline is computed.
 	controlSize = 64 << 10
-	// rejoinDelay is how long a member is left alone after its control stream broke.
+	// rejoinDelay is how long a swarm peer is left alone after its control stream broke.
 	rejoinDelay = time.Second
 
 	// servingSizeMax limits the bytes of replies in flight. A write that has timed out counts only against peers that
@@ -78,7 +78,7 @@ const (
 	paceBurst = 50 * time.Millisecond
 	// brakeBurst is paceBurst for the brake, where a burst goes straight into the queue.
 	brakeBurst = 10 * time.Millisecond
-	// waitingEvery is how often the machine is told that a peer is held up by this side's limit, and is not silent.
+	// waitingEvery is how often the engine is told that a peer is held up by this side's limit, and is not silent.
 	waitingEvery = 500 * time.Millisecond
 )
 

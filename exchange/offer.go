@@ -95,7 +95,7 @@ func (x *Exchange) Offer(ctx context.Context, to peer.ID, root cid.Cid, size int
 		return fmt.Errorf("offer %s to %s: %w", root, to, errNotPermitted)
 	}
 	sendErr, err := call(ctx, x, func(ctx context.Context, d *driver, sent chan<- error) {
-		if m := d.members[to]; m != nil {
+		if m := d.swarmPeers[to]; m != nil {
 			x.spawn(func() { sent <- x.writeControl(ctx, m, frame.Offer{Root: root, Size: max(size, 0)}) })
 		} else {
 			sent <- ErrNoSwarm

@@ -10,8 +10,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
 )
@@ -53,7 +54,10 @@ func (x *Exchange) outgoing() *outgoing {
 
 // read adds a block that is about to be written to p, and returns its bytes. They are valid until done.
 func (o *outgoing) read(ctx context.Context, p peer.ID, c cid.Cid) (data []byte, ok bool) {
-	data, ok = o.load(ctx, p, c)
+	if !o.x.mayServe(p, c) { // the permission may have ended since the engine checked it
+		return nil, false
+	}
+	data, ok = o.load(ctx, c)
 	if !ok {
 		return nil, false
 	}
@@ -64,12 +68,9 @@ func (o *outgoing) read(ctx context.Context, p peer.ID, c cid.Cid) (data []byte,
 	return data, true
 }
 
-// load is read for a block of which only some bytes are written.
-func (o *outgoing) load(ctx context.Context, p peer.ID, c cid.Cid) (data []byte, ok bool) {
+// load returns the bytes of a block. They are valid until done.
+func (o *outgoing) load(ctx context.Context, c cid.Cid) (data []byte, ok bool) {
 	x := o.x
-	if !x.mayServe(p, c) { // the permission may have ended since the machine checked it
-		return nil, false
-	}
 	if x.o.Copier != nil {
 		if all, copied := x.o.Copier.Copy(o.copied, c); copied {
 			data, ok = slices.Clip(all[len(o.copied):]), true
@@ -112,8 +113,8 @@ func (x *Exchange) newServedTag() connmgr.DecayingTag {
 }
 
 // serve writes blocks to a peer over bitswap.
-func (x *Exchange) serve(ctx context.Context, r *remote, a swap.Serve) swap.Served {
-	e := swap.Served{Peer: a.Peer, Seq: a.Seq}
+func (x *Exchange) serve(ctx context.Context, r *bitswapPeer, a bitswap.Serve) bitswap.Served {
+	e := bitswap.Served{Peer: a.Peer, Seq: a.Seq}
 	m := &wire.Message{Pending: a.Pending}
 	out := x.outgoing()
 	defer out.done()
@@ -135,8 +136,8 @@ func (x *Exchange) serve(ctx context.Context, r *remote, a swap.Serve) swap.Serv
 	return e
 }
 
-// serveLeaves writes leaves to a member, except those that are cancelled before their turn.
-func (x *Exchange) serveLeaves(ctx context.Context, m *member, a swarm.Serve, cancelled []atomic.Bool) swarm.Served {
+// serveLeaves writes leaves to a swarm peer, except those that are cancelled before their turn.
+func (x *Exchange) serveLeaves(ctx context.Context, m *swarmPeer, a swarm.Serve, cancelled []atomic.Bool) swarm.Served {
 	e := swarm.Served{Peer: a.Peer, Seq: a.Seq}
 	frames, sizes := make([]frame.Frame, len(a.Cids)), make([]int, len(a.Cids))
 	out := x.outgoing()
@@ -182,10 +183,10 @@ func (x *Exchange) serveLeaves(ctx context.Context, m *member, a swarm.Serve, ca
 }
 
 // look asks the store which blocks it has.
-func (x *Exchange) look(ctx context.Context, a swap.Look) swap.Looked {
-	e := swap.Looked{Peer: a.Peer, Blocks: make([]swap.Sized, len(a.Cids))}
+func (x *Exchange) look(ctx context.Context, a bitswap.Look) bitswap.Looked {
+	e := bitswap.Looked{Peer: a.Peer, Blocks: make([]machine.Sized, len(a.Cids))}
 	for i, c := range a.Cids {
-		e.Blocks[i] = swap.Sized{Cid: c, Size: x.storedSize(ctx, c)}
+		e.Blocks[i] = machine.Sized{Cid: c, Size: x.storedSize(ctx, c)}
 	}
 	return e
 }

@@ -36,10 +36,10 @@ const drainTime = 8 * time.Second
 // errOvertaken ends a write that is to begin again on a faster connection.
 var errOvertaken = errors.New("another connection is faster")
 
-// writeData lends f a stream for size bytes of leaves to a member, on the connection that Options.Paths chooses.
-// If that is overtaken, f runs once more. But a slow write fails instead, and the member asks for just the rest: that
+// writeData lends f a stream for size bytes of leaves to a swarm peer, on the connection that Options.Paths chooses.
+// If that is overtaken, f runs once more. But a slow write fails instead, and the swarm peer asks for just the rest: that
 // costs a round trip, and saves more.
-func (x *Exchange) writeData(ctx context.Context, m *member, size int, f func(*outStream) error) error {
+func (x *Exchange) writeData(ctx context.Context, m *swarmPeer, size int, f func(*outStream) error) error {
 	began := time.Now()
 	err := x.writeOnRoute(ctx, m, size, f)
 	if !errors.Is(err, errOvertaken) || time.Since(began) >= slowTime {
@@ -49,7 +49,7 @@ func (x *Exchange) writeData(ctx context.Context, m *member, size int, f func(*o
 }
 
 // writeOnRoute is one attempt of writeData. With a size of 0 it is never overtaken.
-func (x *Exchange) writeOnRoute(ctx context.Context, m *member, size int, f func(*outStream) error) error {
+func (x *Exchange) writeOnRoute(ctx context.Context, m *swarmPeer, size int, f func(*outStream) error) error {
 	var route Route
 	if main := m.main.Load(); main != nil && x.o.Paths != nil {
 		route = x.o.Paths.Choose(*main, size, func(depth int) { x.setPathDepth(ctx, m, depth) })
@@ -65,16 +65,16 @@ func (x *Exchange) writeOnRoute(ctx context.Context, m *member, size int, f func
 	})
 }
 
-func (x *Exchange) setPathDepth(ctx context.Context, m *member, depth int) {
+func (x *Exchange) setPathDepth(ctx context.Context, m *swarmPeer, depth int) {
 	depth = min(depth, upload.PathDepthMax)
 	if m.depth.Swap(int64(depth)) != int64(depth) {
 		x.post(ctx, swarm.PathDepth{Peer: m.id, Depth: depth})
 	}
 }
 
-// resendLost restarts a member if a closed connection may have taken blocks with it. The peer then asks for them again.
+// resendLost restarts a swarm peer if a closed connection may have taken blocks with it. The peer then asks for them again.
 func (d *driver) resendLost(ctx context.Context, c network.Conn) {
-	if m := d.members[c.RemotePeer()]; m != nil && m.data.usedSince(c, time.Now().Add(-drainTime)) {
-		d.restartMember(ctx, m)
+	if m := d.swarmPeers[c.RemotePeer()]; m != nil && m.data.usedSince(c, time.Now().Add(-drainTime)) {
+		d.restartSwarmPeer(ctx, m)
 	}
 }

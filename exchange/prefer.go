@@ -17,7 +17,7 @@ func (x *Exchange) Prefer(p peer.ID, preferred bool) {
 	}
 	x.mu.Unlock()
 
-	if x.started.Load() { // otherwise the machines know no peer yet
+	if x.started.Load() { // otherwise the engine knows no peer yet
 		x.spawn(func() { x.post(context.Background(), refresh{p}) })
 	}
 }

@@ -12,7 +12,7 @@ import (
 // heldLeavesMax bounds the frames that wait for the end of a rest, by the measure of leavesOf. It admits 64 Opens.
 const heldLeavesMax = 64 * openLeaves
 
-// A rest is the pause after a member's control stream has broken, in which the peer does not become a member again.
+// A rest is the pause after a swarm peer's control stream has broken, in which the peer does not become a swarm peer again.
 //
 // Frames may still arrive on a stream that the peer resets as soon as it sees the end of ours. A new member would take
 // that stream for its own, and be restarted at its end. Its own frames would do the same to the peer, for ever. So
@@ -50,7 +50,7 @@ func (d *driver) hold(ctx context.Context, p peer.ID, s network.Stream, f frame.
 	}
 }
 
-// endRest makes a resting peer a member again, and handles the frames that have waited.
+// endRest makes a resting peer a swarm peer again, and handles the frames that have waited.
 func (d *driver) endRest(ctx context.Context, p peer.ID) {
 	r := d.resting[p]
 	if r == nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
-	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 )
 
 // received is a block whose memory is reused once it is stored, unless a caller has got it.
@@ -85,11 +85,11 @@ func (x *Exchange) save(ctx context.Context, batch []block.Block) {
 // settle ends the wait of blocks for the store. err is nil if they are stored.
 func (x *Exchange) settle(ctx context.Context, batch []block.Block, err error) {
 	// Stored or not, the blocks stop being pending, and their bytes return to the budget for unsaved blocks.
-	held := swap.Held{Blocks: make([]swap.Sized, len(batch))}
+	held := engine.Held{Blocks: make([]machine.Sized, len(batch))}
 	var size int64
 	x.mu.Lock()
 	for i, b := range batch {
-		held.Blocks[i] = swap.Sized{Cid: b.Cid(), Size: b.Size()}
+		held.Blocks[i] = machine.Sized{Cid: b.Cid(), Size: b.Size()}
 		size += int64(b.Size())
 		if err == nil && x.o.StoreCopies { // an abandoned Put may still be writing
 			x.pending[b.Cid()].buffer.Release()
@@ -108,7 +108,7 @@ func (x *Exchange) settle(ctx context.Context, batch []block.Block, err error) {
 		x.post(ctx, held)
 		return
 	}
-	var dropped swarm.Dropped
+	var dropped engine.Dropped
 	for _, b := range batch {
 		dropped.Cids = append(dropped.Cids, b.Cid())
 	}

@@ -4,24 +4,24 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
-	"github.com/p2pnode/p2pnode/internal/exchange/machine"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
 )
 
 // Clearance says whether a session without Restrict may name a CID to a peer.
-type Clearance = machine.Clearance
+type Clearance = fetch.Clearance
 
 // The clearances.
 const (
 	// Withheld means that it may not.
-	Withheld = machine.Withheld
+	Withheld = fetch.Withheld
 	// Pending means that it may not yet. A want waits for the answer, as it does for a silent peer.
-	Pending = machine.Pending
+	Pending = fetch.Pending
 	// Proven means that it may, since the peer knows the CID. The peer probably has the block, too.
-	Proven = machine.Proven
+	Proven = fetch.Proven
 	// Trusted means that it may, like any other CID.
-	Trusted = machine.Trusted
+	Trusted = fetch.Trusted
 )
 
 // A Screen decides, for each peer and CID, what the sessions without Restrict may reveal. Its methods must be safe for
@@ -33,7 +33,7 @@ type Screen interface {
 	Heard(p peer.ID, c cid.Cid)
 }
 
-// clearance returns the machines' view of Options.Screen.
+// clearance returns the engine's view of Options.Screen.
 func (x *Exchange) clearance() func(peer.ID, cid.Cid) Clearance {
 	if x.o.Screen == nil {
 		return nil
@@ -53,12 +53,12 @@ func (d *driver) hearOpen(p peer.ID, f frame.Open) {
 }
 
 // hearWants tells the screen of a peer's wants that this node shares.
-func (d *driver) hearWants(e swap.Received) {
+func (d *driver) hearWants(e bitswap.Received) {
 	if d.x.o.Screen == nil {
 		return
 	}
 	for _, entry := range e.Entries {
-		if d.swap.Wants(entry.Cid) {
+		if d.engine.Downloads.Seeks(entry.Cid) {
 			d.x.o.Screen.Heard(e.Peer, entry.Cid)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -15,7 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 )
 
 // Session fetches related blocks, such as one DAG's: peers that had some are asked for the
@@ -31,17 +30,15 @@ type Session struct {
 	bytes  atomic.Int64
 	blocks atomic.Int64
 
-	avoids        atomic.Bool  // Avoid has been called
-	lastPeerBlock atomic.Int64 // when a peer last sent it a block, in Unix nanoseconds
+	avoids atomic.Bool // Avoid has been called
 
 	root     atomic.Pointer[cid.Cid] // of the DAG that it fetches, if any
 	unstored atomic.Pointer[error]   // why a block could not be stored
-	webErr   atomic.Pointer[error]   // see webFailure
 
 	// Guarded by Exchange.mu:
-	prefetches bool               // it has waiters without a channel
-	from       map[peer.ID]int64  // bytes received, by peer
-	by         cid.Cid            // see SearchBy
+	prefetches bool              // it has waiters without a channel
+	from       map[peer.ID]int64 // bytes received, by peer
+	webFailure webFailure
 	may        func(peer.ID) bool // see Restrict
 	observer   func(peer.ID, cid.Cid, int)
 }
@@ -123,7 +120,7 @@ func (s *Session) close() {
 		}
 	}
 	x.mu.Unlock()
-	x.post(context.Background(), swap.CloseSession{Session: s.id})
+	x.post(context.Background(), fetch.Close{Session: s.id})
 }
 
 // Get fetches a block from peers; the caller checks the store first. If no peer supplies it,
@@ -184,7 +181,7 @@ func (s *Session) Refetch(ctx context.Context, c cid.Cid) (_ block.Block, sender
 // request posts the want of a registered waiter, and waits for its result.
 func (s *Session) request(ctx context.Context, c cid.Cid, w *waiter) result {
 	x := s.x
-	err := x.post(ctx, swap.Want{Session: s.id, Cids: []cid.Cid{c}})
+	err := x.post(ctx, ofSession{s.id, fetch.Want{Session: s.id, Cids: []cid.Cid{c}, Awaited: true}})
 	if err != nil {
 		x.abandon(c, w)
 		return result{err: fmt.Errorf("fetch %s: %w", c, err)}
@@ -202,12 +199,12 @@ func (s *Session) request(ctx context.Context, c cid.Cid, w *waiter) result {
 
 	// The wait has ended without an answer. The want is dropped unless the session has another waiter for the block.
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = &TimeoutError{Cid: c, Step: s.phase(), web: s.webFailure()}
+		err = &TimeoutError{Cid: c, Step: s.phase(), web: s.webError()}
 	} else {
 		err = fmt.Errorf("fetch %s: %w", c, err)
 	}
 	if x.abandon(c, w) {
-		x.post(context.Background(), swap.Drop{Session: s.id, Cids: []cid.Cid{c}})
+		s.tell(fetch.Drop{Session: s.id, Cids: []cid.Cid{c}})
 	}
 	return result{err: err}
 }
@@ -241,7 +238,7 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 		}
 	}
 	if len(want) > 0 {
-		x.post(ctx, swap.Want{Session: s.id, Cids: want})
+		x.post(ctx, ofSession{s.id, fetch.Want{Session: s.id, Cids: want}})
 	}
 }
 
@@ -282,18 +279,34 @@ func (x *Exchange) setWaiting(c cid.Cid, list []*waiter) {
 	}
 }
 
-// stillWanted returns those of the blocks that have a waiter. It overwrites its argument.
-func (x *Exchange) stillWanted(cids []cid.Cid) []cid.Cid {
+// tell posts an event of the session.
+func (s *Session) tell(e fetch.Event) { s.x.post(context.Background(), ofSession{s.id, e}) }
+
+// stillHolds returns what is still true of a session's event when the loop takes it. A block may have arrived since it
+// was wanted, or be awaited again since it was dropped.
+func (x *Exchange) stillHolds(in ofSession) (_ fetch.Event, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return slices.DeleteFunc(cids, func(c cid.Cid) bool { return len(x.waiting[c]) == 0 })
+	isAwaited := func(c cid.Cid) bool {
+		return slices.ContainsFunc(x.waiting[c], func(w *waiter) bool { return w.s.id == in.id })
+	}
+
+	switch e := in.event.(type) {
+	case fetch.Want:
+		e.Cids = slices.DeleteFunc(e.Cids, func(c cid.Cid) bool { return !isAwaited(c) })
+		in.event = e
+	case fetch.Drop:
+		e.Cids = slices.DeleteFunc(e.Cids, isAwaited)
+		in.event = e
+	}
+	return in.event, x.sessions[in.id] != nil
 }
 
-// isAwaited reports whether a Get waits for c.
-func (x *Exchange) isAwaited(c cid.Cid) bool {
+// hasWaiter reports whether a session waits for c.
+func (x *Exchange) hasWaiter(c cid.Cid) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return slices.ContainsFunc(x.waiting[c], func(w *waiter) bool { return w.ch != nil })
+	return len(x.waiting[c]) > 0
 }
 
 // takeWaiting removes and returns the waiters for c.
@@ -307,11 +320,7 @@ func (x *Exchange) takeWaiting(c cid.Cid) []*waiter {
 
 // SearchBy makes the session search only for providers of root, whichever block is missing, so
 // the Finder learns no other CID.
-func (s *Session) SearchBy(root cid.Cid) {
-	s.x.mu.Lock()
-	defer s.x.mu.Unlock()
-	s.by = root
-}
+func (s *Session) SearchBy(root cid.Cid) { s.tell(fetch.SearchBy{Session: s.id, Root: root}) }
 
 // deliver hands a block to its waiters and queues it for the store. It also counts the block for the given sessions,
 // which fetch it whether or not they wait. It returns the bytes that stay reserved in unsaved until the Put ends.
@@ -363,40 +372,28 @@ func (s *Session) count(b received, from peer.ID) {
 	if from == "" { // an HTTP provider
 		return
 	}
-	s.lastPeerBlock.Store(time.Now().UnixNano())
 	if _, known := s.from[from]; known || len(s.from) < sourcesMax {
 		s.from[from] += int64(b.Size())
 	}
 }
 
-// fail wakes a block's waiters with an error, except those whose session is still trying another source.
-func (x *Exchange) fail(a swap.Fail, stillTrying func(session uint64) bool) {
-	x.mu.Lock()
-	var end, wait []*waiter
-	for _, w := range x.waiting[a.Cid] {
-		if stillTrying(w.s.id) {
-			wait = append(wait, w)
-		} else {
-			end = append(end, w)
-		}
-	}
-	x.setWaiting(a.Cid, wait)
-	x.mu.Unlock()
-	x.log.Debug("want abandoned", "cid", a.Cid, "phase", a.Reason.Phase, "hopeful", len(wait))
-	end = slices.DeleteFunc(end, func(w *waiter) bool { return w.ch == nil })
+// fail wakes a block's waiters with an error.
+func (x *Exchange) fail(a fetch.Fail) {
+	x.log.Debug("want abandoned", "cid", a.Cid, "phase", a.Reason.Phase)
+	end := slices.DeleteFunc(x.takeWaiting(a.Cid), func(w *waiter) bool { return w.ch == nil })
 	if len(end) == 0 {
 		return
 	}
 	err := x.notFound(a)
 	for _, w := range end {
 		own := *err
-		own.web = w.s.webFailure()
+		own.web = w.s.webError()
 		w.wake(result{err: &own})
 	}
 }
 
 // notFound returns the error for a want that was given up, with local details about the reason.
-func (x *Exchange) notFound(a swap.Fail) *NotFoundError {
+func (x *Exchange) notFound(a fetch.Fail) *NotFoundError {
 	own, _ := x.host.Network().InterfaceListenAddresses() // only the error's text needs them
 	err := &NotFoundError{Cid: a.Cid, Reason: a.Reason, Alone: len(x.host.Network().Peers()) == 0, Own: own}
 	if search := x.findErr.Load(); err.Alone && search != nil {

@@ -4,34 +4,18 @@ import (
 	"bytes"
 	"context"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/base/midstate"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/tail"
 )
 
-// This file does the hashing and the I/O for slices of leaves. swarm/pull.go and swarm/relay.go make the decisions.
+// This file does the hashing and the I/O for slices of leaves.
 
-// statesMax is how many leaves have their hash states cached, in 1 KiB for each MiB.
-const statesMax = 1024
-
-// stateCache spares a hash of the leaf for each slice. It holds no content: the store alone decides what can be served.
-type stateCache interface {
-	Add(cid.Cid, []midstate.State) (evicted bool)
-	Get(cid.Cid) ([]midstate.State, bool)
-}
-
-func newStateCache() stateCache {
-	cache, _ := lru.New[cid.Cid, []midstate.State](statesMax) // it fails only without a size
-	return cache
-}
-
-// takeSlice hashes a slice for the machine. The reader of its stream does that itself, which keeps slices in order.
+// takeSlice hashes a slice for the engine. The reader of its stream does that itself, which keeps slices in order.
 func (x *Exchange) takeSlice(ctx context.Context, p peer.ID, f frame.Slice) error {
 	if x.receptionOf(p, f.Channel) == nil {
 		return nil
@@ -45,22 +29,23 @@ func (x *Exchange) takeSlice(ctx context.Context, p peer.ID, f frame.Slice) erro
 
 // join returns the arrival of a leaf that has come in slices, or nil if the exchange has stopped. The leaf is hashed
 // once more, so that no stored byte depends on the proofs of slices.
-func (x *Exchange) join(ctx context.Context, a swarm.Join) any {
+func (x *Exchange) join(ctx context.Context, a fetch.Join) any {
 	leaf, err := block.Verify(a.Cid, a.Data)
 	if err != nil {
 		x.log.Error("join the slices of a leaf", "err", err)
+	} else {
+		x.sliced.get(a.Cid, len(a.Data), func() slicedLeaf { return slicedLeaf{a.Data, a.States} })
 	}
-	x.states.Add(a.Cid, a.States)
 
 	size := int64(leaf.Size())
 	if x.unsaved.Acquire(ctx, size) != nil {
 		return nil
 	}
-	return arrival{event: swarm.Joined{Key: a.Key, Number: a.Number, Block: leaf}, size: size}
+	return arrival{event: fetch.Joined{Key: a.Key, Number: a.Number, Block: leaf}, size: size}
 }
 
-// serveSlice writes a slice to a member.
-func (x *Exchange) serveSlice(ctx context.Context, m *member, a swarm.ServeSlice) swarm.Served {
+// serveSlice writes a slice to a swarm peer.
+func (x *Exchange) serveSlice(ctx context.Context, m *swarmPeer, a swarm.ServeSlice) swarm.Served {
 	e := swarm.Served{Peer: a.Peer, Seq: a.Seq}
 	f, ok := x.readSlice(ctx, a)
 	if !ok {
@@ -80,23 +65,26 @@ func (x *Exchange) serveSlice(ctx context.Context, m *member, a swarm.ServeSlice
 // readSlice completes the frame of a slice. It copies the bytes, so that a slow write does not hold the whole leaf.
 func (x *Exchange) readSlice(ctx context.Context, a swarm.ServeSlice) (_ frame.Slice, ok bool) {
 	f := a.Slice
+	if !x.mayServe(a.Peer, a.Cid) { // the permission may have ended since the engine checked it
+		return f, false
+	}
 	if f.Data != nil {
-		return f, x.mayServe(a.Peer, a.Cid) // the permission may have ended since the machine checked it
+		return f, true
 	}
 
-	out := x.outgoing()
-	defer out.done()
-	leaf, ok := out.load(ctx, a.Peer, a.Cid)
-	if !ok || len(leaf) != f.Size {
+	// The store alone decides what can be served. The read serves other peers too, so the end of this write does not stop it.
+	if x.storedSize(ctx, a.Cid) != f.Size {
+		return f, false
+	}
+	leaf := x.sliced.get(a.Cid, f.Size, func() slicedLeaf {
+		data, _ := (&outgoing{x: x}).load(context.WithoutCancel(ctx), a.Cid)
+		return slicedLeaf{data, tail.StatesOf(data)}
+	})
+	if len(leaf.data) != f.Size {
 		return f, false
 	}
 
-	states, cached := x.states.Get(a.Cid)
-	if !cached {
-		states = tail.StatesOf(leaf)
-		x.states.Add(a.Cid, states)
-	}
-	f.Data = bytes.Clone(leaf[f.Offset:a.End])
-	f.State = states[f.Offset/frame.SliceUnit]
+	f.Data = bytes.Clone(leaf.data[f.Offset:a.End])
+	f.State = leaf.states[f.Offset/frame.SliceUnit]
 	return f, true
 }

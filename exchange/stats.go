@@ -9,13 +9,14 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
 
 // Stats holds the exchange's counters since Run. Sizes are in bytes.
 type Stats struct {
-	swap.Stats
+	bitswap.Stats
 	Swarm         swarm.Stats   `json:"swarm"`
 	Limits        Limits        `json:"limits"`
 	UnsavedBlocks int           `json:"unsaved_blocks"` // fetched, not stored yet
@@ -25,7 +26,7 @@ type Stats struct {
 }
 
 // PeerStats describes one bitswap peer.
-type PeerStats = swap.PeerStats
+type PeerStats = bitswap.PeerStats
 
 // MemberStats describes one peer of the swarm protocol.
 type MemberStats = swarm.PeerStats
@@ -59,9 +60,9 @@ const sourcesMax = 256
 // Stats returns the counters and the connected peers. They are zero unless Run is active.
 func (x *Exchange) Stats() Stats {
 	s := Stats{Limits: x.Limits()}
-	x.inspect(func(m *swap.Machine, w *swarm.Machine) {
-		s.Stats, s.Table = m.Stats(), m.Table()
-		s.Swarm, s.Members = w.Stats(), w.Table()
+	x.inspect(func(e *engine.Engine) {
+		s.Stats, s.Table = e.Bitswap.Stats(), e.Bitswap.Table()
+		s.Swarm, s.Members = e.Swarm.Stats(), e.Swarm.Table()
 	})
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -73,43 +74,17 @@ func (x *Exchange) Stats() Stats {
 func (s *Session) Progress() Progress {
 	p := Progress{Blocks: s.blocks.Load(), Bytes: s.bytes.Load(), Phase: "idle"}
 
-	// Both machines may have requests at the same peer. asked adds them up in its Source.
 	of := s.sources()
-	asked := func(id peer.ID, blocks int, rate float64) {
-		f := of[id]
-		of[id] = Source{id, f.Bytes, f.Asked + blocks, max(f.Rate, rate)}
-		p.Asked += blocks
-	}
-	arriving := func(sizes map[peer.ID]int) {
-		for id, size := range sizes {
-			f := of[id]
-			of[id] = Source{id, f.Bytes + int64(size), f.Asked, f.Rate}
-			p.Arriving += int64(size)
-		}
-	}
-
-	// Swap describes the blocks that are wanted by CID. If the session fetches a DAG, the swarm machine adds its view.
-	s.x.inspect(func(m *swap.Machine, w *swarm.Machine) {
+	s.x.inspect(func(e *engine.Engine) {
 		p.Blocks, p.Bytes = s.blocks.Load(), s.bytes.Load() // again, or a block that has just ended would count nowhere
-		i := m.SessionInfo(s.id)
-		p.Peers, p.Wants, p.Phase = max(i.Peers, len(i.Arriving)), i.Wants, i.Phase
-		arriving(i.Arriving)
-		for _, a := range i.Asks {
-			asked(a.Peer, a.Blocks, a.Rate)
-		}
-		if i, ok := w.Info(s.id); ok {
-			p.Peers, p.Wants = max(p.Peers, i.Peers), max(p.Wants, i.Needed)
-			p.Leaves, p.LeavesHere = i.Leaves, i.Leaves-i.Needed
-			arriving(i.Arriving)
-			switch {
-			case len(i.Asks) > 0, i.Peers > 0 && len(i.Arriving) > 0:
-				p.Phase = "fetching"
-			case p.Phase == "idle" && (i.Needed > 0 || i.Peers == 0):
-				p.Phase = "asking"
-			}
-			for _, a := range i.Asks {
-				asked(a.Peer, a.Leaves, a.Rate)
-			}
+		d := e.Downloads.Progress(s.id)
+		p.Leaves, p.LeavesHere = d.Leaves, d.Leaves-d.Missing
+		p.Peers, p.Wants, p.Phase = d.Peers, d.Wants, d.Phase
+
+		for _, a := range d.Sources {
+			of[a.Peer] = Source{Peer: a.Peer, Bytes: of[a.Peer].Bytes + int64(a.Arriving), Asked: a.Asked, Rate: a.Rate}
+			p.Asked += a.Asked
+			p.Arriving += int64(a.Arriving)
 		}
 	})
 
@@ -133,15 +108,15 @@ func (s *Session) sources() map[peer.ID]Source {
 // Peers returns the peers that had some of the session's blocks.
 func (s *Session) Peers() []peer.ID {
 	var list []peer.ID
-	s.x.inspect(func(m *swap.Machine, _ *swarm.Machine) { list = m.SessionPeers(s.id) })
+	s.x.inspect(func(e *engine.Engine) { list = e.Downloads.Peers(s.id) })
 	return list
 }
 
 // inspect runs f in the loop, and waits for it. It does nothing if there is no loop.
-func (x *Exchange) inspect(f func(*swap.Machine, *swarm.Machine)) {
+func (x *Exchange) inspect(f func(*engine.Engine)) {
 	if x.started.Load() {
 		call(context.Background(), x, func(_ context.Context, d *driver, done chan<- struct{}) {
-			f(d.swap, d.swarm)
+			f(d.engine)
 			close(done)
 		})
 	}
@@ -173,19 +148,19 @@ type Receiver = swarm.Receiver
 // Receivers returns the progress of the peers that fetch the DAG below root from this one, or
 // lately did. It knows only peers that speak the swarm protocol.
 func (x *Exchange) Receivers(root cid.Cid) (list []Receiver) {
-	x.inspect(func(_ *swap.Machine, w *swarm.Machine) { list = w.Receivers(root) })
+	x.inspect(func(e *engine.Engine) { list = e.Swarm.Receivers(root) })
 	return list
 }
 
 // Served returns the roots that have Receivers.
 func (x *Exchange) Served() (roots []cid.Cid) {
-	x.inspect(func(_ *swap.Machine, w *swarm.Machine) { roots = w.Served() })
+	x.inspect(func(e *engine.Engine) { roots = e.Swarm.Served() })
 	return roots
 }
 
 // Elsewhere returns how many leaves of the DAG below root its connected receivers have between
 // them, and how many there are. Once they have all, they no longer need this peer.
 func (x *Exchange) Elsewhere(root cid.Cid) (have, of int) {
-	x.inspect(func(_ *swap.Machine, w *swarm.Machine) { have, of = w.Elsewhere(root) })
+	x.inspect(func(e *engine.Engine) { have, of = e.Swarm.Elsewhere(root) })
 	return have, of
 }

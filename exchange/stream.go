@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/internal/base/notify"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/flow"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
-	"github.com/p2pnode/p2pnode/internal/exchange/source"
 	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/net/connstream"
@@ -268,8 +268,8 @@ func (s *outStream) attempt(ctx context.Context, size int, put func() error) err
 		paths.Watch(s.stream.Conn())
 	}
 	s.patience = timeFor(size)
-	if carriesFrames(s.stream) { // a member awaits its answers through an outage, and the transport's backoff after it
-		s.patience = max(s.patience, source.SilenceMax)
+	if carriesFrames(s.stream) { // a swarm peer awaits its answers through an outage, and the transport's backoff after it
+		s.patience = max(s.patience, 2*fetch.OutageMax)
 	}
 	s.unwanted = nil
 	if carriesFrames(s.stream) && s.pool.paced {
@@ -356,7 +356,7 @@ func (s *outStream) writePiece(piece []byte) (int, error) {
 	if isTimeout(err) && notify.Closed(s.unwanted) {
 		return n, errUnwanted
 	}
-	if isTimeout(err) && source.TimeAtRateMin(n) >= s.patience {
+	if isTimeout(err) && fetch.TimeAtRateMin(n) >= s.patience {
 		return n, nil
 	}
 	return n, err

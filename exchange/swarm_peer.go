@@ -13,6 +13,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/upload"
+	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
 )
 
@@ -21,46 +22,35 @@ var swarmProtocols = []protocol.ID{frame.Protocol}
 
 func carriesFrames(s network.Stream) bool { return s.Protocol() == frame.Protocol }
 
-// member is a peer that speaks the swarm protocol. Outside the loop only its streams and atomics are used.
-type member struct {
-	*remote
+// swarmPeer is a peer that speaks the swarm protocol. Outside the loop only its streams and atomics are used.
+type swarmPeer struct {
+	streams
 	// inControl is the peer's inbound control stream, nil before its first frame. When it ends, neither side knows
 	// which frames the other has received.
 	inControl network.Stream
 	main      atomic.Pointer[network.Conn] // of inControl
 	depth     atomic.Int64                 // of the last swarm.PathDepth
+	testing   atomic.Bool                  // see probe
 	pinged    bool
 	relayed   bool // it had only relayed connections when it was added
 }
 
-// addMember makes a peer a member if it speaks the swarm protocol. Otherwise it drops the peer's
-// membership and returns nil.
-func (d *driver) addMember(ctx context.Context, p peer.ID) *member {
-	x := d.x
-	if x.o.Links == nil || x.speaks(p, swarmProtocols) == "" {
-		d.dropMember(ctx, p)
-		return nil
+func (d *driver) addSwarmPeer(p peer.ID) {
+	if d.swarmPeers[p] != nil {
+		return
 	}
-	m, rtt := d.members[p], x.host.Peerstore().LatencyEWMA(p)
-	if m == nil {
-		rtt = x.firstRTT(p)
-		m = &member{remote: x.newRemote(p, swarmProtocols, upload.PathDepthMax), relayed: x.allConns(p, isRelayed)}
-		m.control.ordered, m.control.main = true, &m.main
-		d.members[p] = m
-		d.dropBitswapPeer(ctx, p)
-	}
-	conns := len(x.host.Network().ConnsToPeer(p))
-	d.stepSwarm(ctx, swarm.PeerUp{Peer: p, Conns: conns, RTT: rtt, Near: x.allConns(p, x.isNear), Preferred: x.prefers(p)})
-	return m
+	m := &swarmPeer{streams: d.x.newStreams(p, swarmProtocols, upload.PathDepthMax), relayed: d.x.allConns(p, isRelayed)}
+	m.control.ordered, m.control.main = true, &m.main
+	d.swarmPeers[p] = m
 }
 
-// dropMember forgets a member, and ends all transfers with it.
-func (d *driver) dropMember(ctx context.Context, p peer.ID) {
-	m := d.members[p]
+// closeSwarmPeer ends the streams of the swarm protocol to a peer, and with them all its channels.
+func (d *driver) closeSwarmPeer(p peer.ID) {
+	m := d.swarmPeers[p]
 	if m == nil {
 		return
 	}
-	delete(d.members, p)
+	delete(d.swarmPeers, p)
 	d.x.spawn(func() {
 		m.close()
 		if m.inControl != nil {
@@ -73,18 +63,23 @@ func (d *driver) dropMember(ctx context.Context, p peer.ID) {
 			d.x.closeChannel(id)
 		}
 	}
-	d.stepSwarm(ctx, swarm.PeerDown{Peer: p})
 }
 
-// restartMember restarts a member after a control stream broke, since frames may be missing. It waits
+// interrupt ends the swarm protocol with a peer that is about to speak it again.
+func (d *driver) interrupt(ctx context.Context, p peer.ID) {
+	d.closeSwarmPeer(p)
+	d.describe(ctx, p, true)
+}
+
+// restartSwarmPeer restarts a swarm peer after a control stream broke, since frames may be missing. It waits
 // rejoinDelay first, unless a direct connection has just replaced a relayed one.
-func (d *driver) restartMember(ctx context.Context, m *member) {
-	if d.members[m.id] != m {
+func (d *driver) restartSwarmPeer(ctx context.Context, m *swarmPeer) {
+	if d.swarmPeers[m.id] != m {
 		return
 	}
-	d.dropMember(ctx, m.id)
+	d.interrupt(ctx, m.id)
 	if m.relayed && !d.x.allConns(m.id, isRelayed) {
-		d.later(func() { d.refresh(ctx, m.id) })
+		d.refresh(ctx, m.id)
 	} else {
 		d.beginRest(ctx, m.id)
 	}
@@ -100,10 +95,13 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 		return
 	}
 
-	if m := d.members[p]; m != nil && m.inControl != nil && m.inControl != s {
-		d.dropMember(ctx, p) // it has restarted, and the end of its old stream is still to come
+	if m := d.swarmPeers[p]; m != nil && m.inControl != nil && m.inControl != s {
+		d.interrupt(ctx, p) // it has restarted, and the end of its old stream is still to come
 	}
-	m := d.addMember(ctx, p)
+	if d.swarmPeers[p] == nil {
+		d.refresh(ctx, p)
+	}
+	m := d.swarmPeers[p]
 	if m == nil {
 		d.x.spawn(func() { s.Reset() })
 		return
@@ -125,7 +123,7 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 	case frame.Have:
 		d.ping(ctx, m)
 	}
-	d.stepSwarm(ctx, swarm.Frames{Peer: p, Frames: []frame.Frame{f}})
+	d.step(ctx, swarm.Frames{Peer: p, Frames: []frame.Frame{f}})
 }
 
 // inboundEnded handles the end of an inbound stream, which matters if it is a peer's control stream, or if this side
@@ -134,31 +132,34 @@ func (d *driver) inboundEnded(ctx context.Context, p peer.ID, s network.Stream, 
 	if r := d.resting[p]; r != nil && r.stream == s {
 		*r = rest{}
 	}
-	m := d.members[p]
+	m := d.swarmPeers[p]
 	if m == nil || m.inControl == nil {
 		return
 	}
 	cutOff := errors.Is(err, errSlow) && s.Conn() == m.inControl.Conn()
 	if m.inControl == s || cutOff {
-		d.restartMember(ctx, m)
+		d.restartSwarmPeer(ctx, m)
 	}
 }
 
-// checkControl tests the control stream to a member that has stalled before its first frame. The member may have
-// restarted because its own stream never reached the handler, and only a write reveals that it has reset ours.
-func (d *driver) checkControl(ctx context.Context, p peer.ID) {
-	m := d.members[p]
-	if m == nil || m.inControl != nil {
+// probe asks whether a stalled peer is still there, and tests the control stream to it. The peer may have restarted the
+// protocol because its own stream never reached the handler, and only a write reveals that it has reset ours.
+func (d *driver) probe(ctx context.Context, p peer.ID) {
+	liveness.Ask(d.x.host, p)
+
+	m := d.swarmPeers[p]
+	if m == nil || m.testing.Swap(true) {
 		return
 	}
-
-	// Channels are numbered from 1, so this frame has no effect. A second Ping would count as a second proof of the path.
-	d.x.spawn(func() { _ = d.x.writeControl(ctx, m, frame.Close{Channel: 0}) }) // an error restarts the member
+	d.x.spawn(func() {
+		defer m.testing.Store(false)
+		_ = d.x.writeControl(ctx, m, frame.Close{Channel: 0}) // channels are numbered from 1; an error restarts the protocol
+	})
 }
 
-// ping measures the round trip to a member, once. A seed has no other way to learn it, and the
+// ping measures the round trip to a swarm peer, once. A seed has no other way to learn it, and the
 // times of requests include queues.
-func (d *driver) ping(ctx context.Context, m *member) {
+func (d *driver) ping(ctx context.Context, m *swarmPeer) {
 	if m.pinged {
 		return
 	}
@@ -174,13 +175,9 @@ func (d *driver) ping(ctx context.Context, m *member) {
 	})
 }
 
-// sendFrames writes the swarm machine's control frames.
+// sendFrames writes control frames.
 func (d *driver) sendFrames(ctx context.Context, a swarm.Send) {
-	if bp := d.bitswapPeers[a.Peer]; bp != nil {
-		d.sendToBitswapPeer(ctx, bp, a.Frames)
-		return
-	}
-	m := d.members[a.Peer]
+	m := d.swarmPeers[a.Peer]
 	if m == nil {
 		return
 	}
@@ -201,11 +198,11 @@ func (d *driver) sendFrames(ctx context.Context, a swarm.Send) {
 	})
 }
 
-// writeControl writes control frames. An error restarts the member.
-func (x *Exchange) writeControl(ctx context.Context, m *member, frames ...frame.Frame) error {
+// writeControl writes control frames. An error restarts the swarm peer.
+func (x *Exchange) writeControl(ctx context.Context, m *swarmPeer, frames ...frame.Frame) error {
 	err := m.control.sendFrames(ctx, controlSize, frames...)
 	if err != nil {
-		x.post(ctx, func(ctx context.Context, d *driver) { d.restartMember(ctx, m) })
+		x.post(ctx, func(ctx context.Context, d *driver) { d.restartSwarmPeer(ctx, m) })
 	}
 	return err
 }

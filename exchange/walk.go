@@ -97,7 +97,7 @@ func (x *Exchange) check(ctx context.Context, a swarm.Check) any {
 }
 
 // serveNodes writes the nodes of a DAG, all on one stream to keep their order.
-func (x *Exchange) serveNodes(ctx context.Context, m *member, a swarm.ServeNodes, leaves []cid.Cid) swarm.Served {
+func (x *Exchange) serveNodes(ctx context.Context, m *swarmPeer, a swarm.ServeNodes, leaves []cid.Cid) swarm.Served {
 	err := x.writeData(ctx, m, 0, func(s *outStream) error { return x.writeNodes(ctx, s, a, leaves) })
 	return swarm.Served{Peer: a.Peer, Seq: a.Seq, Failed: err != nil}
 }

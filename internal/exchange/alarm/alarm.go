@@ -43,6 +43,13 @@ func (t *Alarms) Set(a *Alarm, at time.Time) {
 	}
 }
 
+// SetSooner is Set, but keeps an earlier setting.
+func (t *Alarms) SetSooner(a *Alarm, at time.Time) {
+	if !a.IsSet() || at.Before(a.due) {
+		t.Set(a, at)
+	}
+}
+
 // Stop cancels a.
 func (t *Alarms) Stop(a *Alarm) { a.due = time.Time{} }
 

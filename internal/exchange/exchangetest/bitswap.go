@@ -5,8 +5,9 @@ import (
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
-	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 )
 
 const (
@@ -15,62 +16,38 @@ const (
 	foundMax  = 20   // providers that a search names
 )
 
-// carrySwap carries out an action of the bitswap machine on the simulated network, in place of the real driver.
-func (n *Node) carrySwap(action swap.Action) {
-	switch a := action.(type) {
-	case swap.Send:
-		c := n.life.conns[n.w.byID[a.Peer]]
-		if c.sending {
-			n.w.failf("%s begins a Send to %s before the last has ended", n, c.to)
-		}
-		c.sending = true
-		c.bitswap(swap.Received{Full: a.Full, Entries: a.Entries, Haves: a.Haves, DontHaves: a.DontHaves}, 0, func(ok bool) {
-			c.sending = false
-			n.Step(swap.Sent{Peer: a.Peer, Failed: !ok})
-		})
-	case swap.Look:
-		n.look(a)
-	case swap.Serve:
-		n.serve(a)
-	case swap.Deliver:
-		n.mustWait(a.Block.Cid())
-		n.deliver(a.Block)
-	case swap.Fail:
-		n.mustWait(a.Cid)
-		n.after(0, func() { n.failed(a) })
-	case swap.Find:
-		n.find(a.Cid)
-	case swap.StopFind:
-		if s := n.life.searches[a.Cid]; s != nil {
-			n.after(0, s.end)
-		}
-	case swap.Dial:
-		n.dial(n.w.byID[a.Peer])
-	case swap.Ban:
-		n.ban(n.w.byID[a.Peer], a.For)
+func (n *Node) sendWants(a bitswap.Send) {
+	c := n.life.conns[n.w.byID[a.Peer]]
+	if c.sending {
+		n.w.failf("%s begins a Send to %s before the last has ended", n, c.to)
 	}
+	c.sending = true
+	c.bitswap(bitswap.Received{Full: a.Full, Entries: a.Entries, Haves: a.Haves, DontHaves: a.DontHaves}, 0, func(ok bool) {
+		c.sending = false
+		n.Step(bitswap.Sent{Peer: a.Peer, Failed: !ok})
+	})
 }
 
 // bitswap writes a message that has size bytes of blocks.
-func (c *conn) bitswap(e swap.Received, size int, sent func(ok bool)) {
+func (c *conn) bitswap(e bitswap.Received, size int, sent func(ok bool)) {
 	e.Peer = c.from.ID
 	c.write(message{
 		size:    size + entrySize*(len(e.Entries)+len(e.Haves)+len(e.DontHaves)),
 		control: size == 0,
-		partly:  func(size, _ int) { c.to.Step(swap.Receiving{Peer: e.Peer, Size: size}) },
+		partly:  func(size, left int) { c.to.Step(bitswap.Receiving{Peer: e.Peer, Size: size, Left: left}) },
 		arrive:  func() { c.to.receive(c.from, e) },
 		sent:    sent,
 	})
 }
 
-func (n *Node) look(a swap.Look) {
+func (n *Node) look(a bitswap.Look) {
 	if n.life.looking[a.Peer] {
 		n.w.failf("%s begins a Look for %s before the last has ended", n, string(a.Peer))
 	}
 	n.life.looking[a.Peer] = true
-	e := swap.Looked{Peer: a.Peer}
+	e := bitswap.Looked{Peer: a.Peer}
 	for _, c := range a.Cids {
-		e.Blocks = append(e.Blocks, swap.Sized{Cid: c, Size: n.size(c)})
+		e.Blocks = append(e.Blocks, machine.Sized{Cid: c, Size: n.size(c)})
 	}
 	n.after(lookTime, func() {
 		delete(n.life.looking, a.Peer)
@@ -78,8 +55,8 @@ func (n *Node) look(a swap.Look) {
 	})
 }
 
-func (n *Node) serve(a swap.Serve) {
-	var reply swap.Received
+func (n *Node) serve(a bitswap.Serve) {
+	var reply bitswap.Received
 	size := 0
 	for _, c := range a.Cids {
 		if n.Loses == nil || !n.Loses(c) {
@@ -89,34 +66,25 @@ func (n *Node) serve(a swap.Serve) {
 	}
 	n.Sent += size
 	n.life.conns[n.w.byID[a.Peer]].bitswap(reply, size, func(ok bool) {
-		n.Step(swap.Served{Peer: a.Peer, Seq: a.Seq, Size: size, Failed: !ok})
+		n.Step(bitswap.Served{Peer: a.Peer, Seq: a.Seq, Size: size, Failed: !ok})
 	})
 }
 
-// receive takes a message. One that shows a DAG's root tells the swarm of a provider.
-func (n *Node) receive(from *Node, e swap.Received) {
+// receive takes a message.
+func (n *Node) receive(from *Node, e bitswap.Received) {
 	if n.Manner != Honest {
 		n.lie(from, e.Entries)
 		e.Entries, e.Full = nil, false
 	}
-	shown := func(c cid.Cid) {
-		if n.Swarm != nil && n.Swarm.Seeks(c) {
-			n.Step(swarm.Provider{Peer: from.ID, Root: c})
-		}
-	}
 	for _, b := range e.Blocks {
 		n.count(b)
-		shown(b.Cid())
-	}
-	for _, c := range e.Haves {
-		shown(c)
 	}
 	n.Step(e)
 }
 
 // lie answers wants in the node's Manner.
-func (n *Node) lie(to *Node, wants []swap.Entry) {
-	var reply swap.Received
+func (n *Node) lie(to *Node, wants []bitswap.Entry) {
+	var reply bitswap.Received
 	for _, w := range wants {
 		switch key := w.Cid.KeyString(); {
 		case w.Cancel || n.Manner == Mute:
@@ -142,7 +110,7 @@ func (n *Node) find(c cid.Cid) {
 	s.end = func() {
 		if searches[c] == s {
 			delete(searches, c)
-			n.Step(swap.Found{Cid: c})
+			n.Step(fetch.Found{Cid: c})
 		}
 	}
 	searches[c] = s
@@ -156,9 +124,14 @@ func (n *Node) find(c cid.Cid) {
 		o := all[(first+i*len(all)/count)%len(all)]
 		n.after(w.SearchTime*time.Duration(i+1)/time.Duration(count+1), func() {
 			if searches[c] == s && o != n && !w.separates(n, o) {
-				n.Step(swap.Provider{Cid: c, Peer: o.ID})
-				n.Step(swarm.Provider{Peer: o.ID, Root: c})
+				n.Step(fetch.Provider{Cid: c, Peer: o.ID})
 			}
 		})
+	}
+}
+
+func (n *Node) stopFind(c cid.Cid) {
+	if s := n.life.searches[c]; s != nil {
+		n.after(0, s.end)
 	}
 }

@@ -5,8 +5,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
-	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
+	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/internal/net/silence"
 )
 
 const (
@@ -42,23 +47,55 @@ func (n *Node) Bans(o *Node) bool { return n.w.now < n.banned[o] }
 // writes fail, while the swarm starts again with its control stream.
 func (n *Node) attach(to *Node) {
 	n.w.Tally.Meetings++
-	rtt := 2 * n.w.Latency(n, to)
-	if n.w.Unmeasured {
-		rtt = 0
-	}
+	e := n.Describe(to)
 	if c := n.life.conns[to]; c != nil {
 		for _, p := range c.queue {
 			c.report(p, false)
 		}
 		c.queue, c.flight = nil, 0
 		c.resets++
-		n.Step(swarm.PeerDown{Peer: to.ID})
+		c.probing = false
+
+		interrupted := e
+		interrupted.Swarm, interrupted.Rejoins = false, e.Swarm
+		n.Step(interrupted)
 	} else {
 		n.life.conns[to] = &conn{from: n, to: to}
-		n.Step(swap.PeerUp{Peer: to.ID, RTT: rtt})
 	}
-	if to.Swarm != nil {
-		n.Step(swarm.PeerUp{Peer: to.ID, RTT: rtt, Bitswap: to.Translated})
+	n.Step(e)
+}
+
+// Describe returns the event by which the node learns of a connection to another.
+func (n *Node) Describe(to *Node) engine.Peer {
+	e := engine.Peer{ID: to.ID}
+	e.Swarm = n.Protocols != BitswapOnly && to.Protocols != BitswapOnly
+	e.Bitswap = n.Protocols != SwarmOnly && to.Protocols != SwarmOnly
+	if !n.w.Unmeasured {
+		e.RTT = 2 * n.w.Latency(n, to)
+	}
+	return e
+}
+
+// probe stands in for the judge of liveness. Its question and the answer wait behind the connection's data.
+func (n *Node) probe(to *Node) {
+	c := n.life.conns[to]
+	if c == nil || c.probing || n.path(to.ID).Alive {
+		return
+	}
+
+	c.probing = true
+	c.control(func() {
+		to.life.conns[n].control(func() { c.probing, n.life.alive[to.ID] = false, n.w.now })
+	})
+}
+
+// path stands in for the kernel's view of a connection, whose round trips include the queue of the downlink.
+func (n *Node) path(id peer.ID) fetch.Path {
+	answeredAt, ok := n.life.alive[id]
+	isMadeUp := n.w.byID[id] == nil // by a test that plays the peers
+	return fetch.Path{
+		Alive: isMadeUp || (ok && n.w.now-answeredAt < silence.QuietTime),
+		Delay: netpath.Estimate{RTT: max(0, n.life.downFree-n.w.now)}.Timeout(0),
 	}
 }
 
@@ -69,8 +106,8 @@ func (n *Node) detach(from *Node) {
 	n.w.Tally.Meetings++
 	n.life.conns[from].queue = nil
 	delete(n.life.conns, from)
-	n.Step(swap.PeerDown{Peer: from.ID})
-	n.Step(swarm.PeerDown{Peer: from.ID})
+	delete(n.life.alive, from.ID)
+	n.Step(engine.Peer{ID: from.ID})
 }
 
 // neighbours lists the connected nodes by number, since no seed fixes the order of a map.
@@ -90,12 +127,12 @@ func (n *Node) dial(to *Node) {
 		if !to.Hidden {
 			n.w.Connect(n, to)
 		}
-		n.Step(swap.DialFailed{Peer: to.ID}) // without effect if the peer came up
+		n.Step(fetch.DialFailed{Peer: to.ID}) // without effect if the peer came up
 	})
 }
 
-func (n *Node) ban(o *Node, d time.Duration) {
-	n.banned[o] = n.w.now + d
+func (n *Node) ban(o *Node) {
+	n.banned[o] = n.w.now + machine.BanTime
 	n.w.After(0, func() { n.w.Disconnect(n, o) })
 }
 

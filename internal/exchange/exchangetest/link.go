@@ -46,7 +46,8 @@ type conn struct {
 	last     time.Duration // when the latest piece arrives; none overtakes it
 	resets   int           // a reset loses the pieces in flight
 	ramp     ramp
-	sending  bool // a swap.Send has not ended
+	sending  bool // a bitswap.Send has not ended
+	probing  bool // a probe has no answer yet
 }
 
 // piece is a part of a message.

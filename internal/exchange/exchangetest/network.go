@@ -1,9 +1,9 @@
 // Package exchangetest simulates networks of the exchange's state
-// machines, swap and swarm, in one event loop without goroutines, clocks or libp2p. It serves the machines' tests and
+// machine, package engine, in one event loop without goroutines, clocks or libp2p. It serves the engine's tests and
 // testground's -floor machine. Faults of goroutines, streams and codecs need complete nodes.
 //
 // A Network moves bytes between Nodes over links with a rate, latency, jitter and loss, and has partitions, crashes
-// and wrong clocks. A Node carries out its machines' actions as the driver in package exchange does. Computation
+// and wrong clocks. A Node carries out its engine's actions as the driver in package exchange does. Computation
 // takes no time. Read network.go first, then node.go.
 //
 // Invariant: the seed alone decides a run, because events are ordered by time and sequence number.
@@ -31,7 +31,7 @@ const momentMax = 2_000_000
 type Network struct {
 	// Latency is the one-way delay between two nodes. Default: half the mean of their lines' RTT.
 	Latency func(a, b *Node) time.Duration
-	// Unmeasured keeps round trip times from the machines when peers connect.
+	// Unmeasured keeps round trip times from the engines when peers connect.
 	Unmeasured bool
 	// KeepAlive is how long a connection to a silent peer lasts. Default 30 s.
 	KeepAlive time.Duration
@@ -68,14 +68,15 @@ type Network struct {
 // Tally sums the activity of all nodes, across restarts.
 type Tally struct {
 	Events int64
-	// SwapSteps and SwarmSteps leave out parts of messages, and alarms that were put off.
-	SwapSteps, SwarmSteps int64
-	Meetings              int64 // peers that came or went
-	Delivered, Failed     int64 // blocks
-	Slices                int64 // that brought only new bytes
-	Duplicates            int64 // blocks that arrived and were stored already
-	BytesIn, DupBytes     int64
-	Waited                time.Duration // by each node, while any of its fetches had open wants
+	// Steps leaves out parts of messages, and alarms that were put off.
+	Steps             int64
+	Meetings          int64 // peers that came or went
+	Channels          int64 // that were opened in the swarm protocol
+	Delivered, Failed int64 // blocks
+	Slices            int64 // that brought only new bytes
+	Duplicates        int64 // blocks that arrived and were stored already
+	BytesIn, DupBytes int64
+	Waited            time.Duration // by each node, while any of its fetches had open wants
 }
 
 // New returns an empty network.

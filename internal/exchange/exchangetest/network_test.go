@@ -56,7 +56,7 @@ func TestLine(t *testing.T) {
 			if f := p.fetch(time.Minute); f.Took < c.min || f.Took > c.max || !f.OK() {
 				t.Errorf("%+v: took %v, failed %v", c, f.Took, f.Failed)
 			}
-			if m := p.reader.Swarm; m != nil && m.Stats().LeavesIn != 32 {
+			if m := p.reader.Swarm; p.reader.Protocols == exchangetest.Both && m.Stats().LeavesIn != 32 {
 				t.Errorf("%d of 32 leaves came from the swarm", m.Stats().LeavesIn)
 			}
 		})
@@ -82,7 +82,7 @@ func TestCrash(t *testing.T) {
 			if p.Run(9*time.Second, nil); !p.reader.Connected(p.seed) {
 				t.Error("the crash was noticed before KeepAlive")
 			}
-			if p.Run(2*time.Second, nil); p.reader.Connected(p.seed) || p.reader.Swap.Stats().Peers != 0 {
+			if p.Run(2*time.Second, nil); p.reader.Connected(p.seed) || p.reader.Bitswap.Stats().Peers != 0 {
 				t.Error("the crash was not noticed")
 			}
 			if p.seed.Start(); !keep {

@@ -9,13 +9,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/exchange/flow"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
-	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 )
 
-// Protocols says which machines a node has.
+// Protocols says which protocols a node speaks.
 type Protocols int
 
 // The choices.
@@ -41,26 +42,24 @@ const (
 // Options describes a node. The zero value is an honest one with both protocols and no limits.
 type Options struct {
 	Line
-	Protocols  Protocols
-	Manner     Manner
-	Clock      Clock
-	Search     bool // it searches for providers
-	Hidden     bool // it cannot be dialled
-	Translated bool // swarms take it for a bitswap peer for which the driver translates
+	Protocols Protocols
+	Manner    Manner
+	Clock     Clock
+	Search    bool // it searches for providers
+	Hidden    bool // it cannot be dialled
+	// MayServe is the engine's option of that name.
+	MayServe func(peer.ID, cid.Cid) bool
 }
 
-// Node is a peer: its machines, its store and its line.
+// Node is a peer: its engine, its store and its line.
 type Node struct {
 	Options
-	ID       peer.ID
-	Number   int            // its index in Network.Nodes
-	Swap     *swap.Machine  // nil if it is SwarmOnly
-	Swarm    *swarm.Machine // nil if it is BitswapOnly
-	Pace     flow.Pace
-	Appetite flow.Appetite
-	Store    map[cid.Cid]block.Block
-	Sent     int // bytes of blocks that it has served
-	// Do is given each action of the machines. Default Carry; a test wraps it to watch, or
+	ID     peer.ID
+	Number int // its index in Network.Nodes
+	*engine.Engine
+	Store map[cid.Cid]block.Block
+	Sent  int // bytes of blocks that it has served
+	// Do is given each action of the engine. Default Carry; a test wraps it to watch, or
 	// replaces it to play the driver and all peers.
 	Do func(action any)
 	// Loses, if set, picks blocks that it serves over bitswap and that never arrive.
@@ -81,6 +80,7 @@ type life struct {
 	downFree time.Duration
 	looking  map[peer.ID]bool
 	searches map[cid.Cid]*search
+	alive    map[peer.ID]time.Duration // when each probed peer last answered
 	fetches  []*Fetch
 	sessions uint64        // begun so far
 	waiting  int           // open wants of the fetches
@@ -100,18 +100,12 @@ func (w *Network) Add(o Options) *Node {
 	return n
 }
 
-// Start gives a node that is down new machines. Its Store stays.
+// Start gives a node that is down a new engine. Its Store stays.
 func (n *Node) Start() {
-	n.life = &life{conns: make(map[*Node]*conn), looking: make(map[peer.ID]bool), searches: make(map[cid.Cid]*search)}
-	seed, uploads := n.w.Rand.Uint64(), upload.New(upload.Options{Pace: &n.Pace})
-	o := swap.Options{Seed: seed, Search: n.Search, Uploads: uploads, Appetite: &n.Appetite}
-	if n.Protocols != BitswapOnly {
-		n.Swarm = swarm.New(swarm.Options{Seed: seed, Uploads: uploads, Appetite: &n.Appetite})
-		o.Shared, o.Covers = n.Swarm.Shared, n.Swarm.Covers
+	n.life = &life{
+		conns: make(map[*Node]*conn), looking: make(map[peer.ID]bool), searches: make(map[cid.Cid]*search), alive: make(map[peer.ID]time.Duration),
 	}
-	if n.Protocols != SwarmOnly {
-		n.Swap = swap.New(o)
-	}
+	n.Engine = engine.New(engine.Options{Seed: n.w.Rand.Uint64(), Search: n.Search, Path: n.path, MayServe: n.MayServe})
 }
 
 // Running reports whether the node is up.
@@ -131,48 +125,27 @@ func (n *Node) after(d time.Duration, f func()) {
 	})
 }
 
-// Step gives a swap.Event or a swarm.Event to its machine, if the node has that one, and passes the
-// actions to Do.
+// Step gives an event to the engine, and passes the actions to Do.
 func (n *Node) Step(event any) {
-	switch e := event.(type) {
-	case swap.Event:
-		if n.Swap != nil {
-			step(n, e, n.Swap.Step, n.Swap.Next, &n.w.Tally.SwapSteps)
-		}
-	case swarm.Event:
-		if n.Swarm != nil {
-			step(n, e, n.Swarm.Step, n.Swarm.Next, &n.w.Tally.SwarmSteps)
+	switch event.(type) {
+	case bitswap.Receiving, swarm.Receiving:
+	case engine.Wake:
+		if at := n.Next(); !at.IsZero() && !at.After(n.now()) {
+			n.w.Tally.Steps++
 		}
 	default:
-		n.w.failf("%s: %T is no event", n, e)
+		n.w.Tally.Steps++
 	}
-}
 
-func step[E, A any](n *Node, e E, machine func(time.Time, E) []A, next func() time.Time, count *int64) {
-	switch any(e).(type) {
-	case swap.Receiving, swarm.Receiving:
-	case swap.Wake, swarm.Wake:
-		if at := next(); !at.IsZero() && !at.After(n.now()) {
-			*count++
-		}
-	default:
-		*count++
-	}
-	for _, a := range slices.Clone(machine(n.now(), e)) {
+	for _, a := range slices.Clone(n.Engine.Step(n.now(), event)) {
 		n.w.trace(n, a)
 		n.Do(a)
 	}
 	n.steps++
 	if n.w.CheckEvery > 0 && n.steps%n.w.CheckEvery == 0 {
-		n.check(e)
+		n.check(event)
 	}
-	// A step of one machine can set an alarm of the other, as they share the uplink.
-	if n.Swap != nil {
-		n.wakeAt(n.Swap.Next())
-	}
-	if n.Swarm != nil {
-		n.wakeAt(n.Swarm.Next())
-	}
+	n.wakeAt(n.Next())
 }
 
 func (n *Node) wakeAt(next time.Time) {
@@ -185,35 +158,58 @@ func (n *Node) wakeAt(next time.Time) {
 	n.after(n.Clock.when(next)-n.w.now, func() {
 		if l.wake.Equal(next) {
 			l.wake = time.Time{}
-			n.Step(swap.Wake{})
-			n.Step(swarm.Wake{})
+			n.Step(engine.Wake{})
 		}
 	})
 }
 
 func (n *Node) check(last any) {
-	var err error
-	if n.Swarm != nil {
-		err = n.Swarm.Invariants()
-	}
-	if n.Swap != nil && err == nil {
-		err = n.Swap.Invariants()
-	}
-	if err != nil {
+	if err := n.Invariants(); err != nil {
 		n.w.failf("%s after %T: invariant %w", n, last, err)
 	}
-	if n.life.sessions > 0 && n.Swap.Stats().Wants > n.life.waiting {
-		n.w.failf("%s has %d wants, but %d are waited for", n, n.Swap.Stats().Wants, n.life.waiting)
+	if wants := n.Downloads.Stats().Wants; n.life.sessions > 0 && wants > n.life.waiting {
+		n.w.failf("%s has %d wants, but %d are waited for", n, wants, n.life.waiting)
 	}
 }
 
-// Carry carries out an action of either machine.
+// Carry carries out an action of the engine on the simulated network, in place of the real driver.
 func (n *Node) Carry(action any) {
 	switch a := action.(type) {
-	case swap.Action:
-		n.carrySwap(a)
-	case swarm.Action:
-		n.carrySwarm(a)
+	case machine.Ban:
+		n.ban(n.w.byID[a.Peer])
+
+	case fetch.Deliver:
+		n.deliver(a.Block)
+	case fetch.Fail:
+		n.failed(a)
+	case fetch.Find:
+		n.find(a.Cid)
+	case fetch.StopFind:
+		n.stopFind(a.Cid)
+	case fetch.Dial:
+		n.dial(n.w.byID[a.Peer])
+	case fetch.Probe:
+		n.probe(n.w.byID[a.Peer])
+	case fetch.Join:
+		n.join(a)
+
+	case bitswap.Send:
+		n.sendWants(a)
+	case bitswap.Look:
+		n.look(a)
+	case bitswap.Serve:
+		n.serve(a)
+
+	case swarm.Send:
+		n.sendFrames(a)
+	case swarm.Load:
+		n.after(storeTime, func() { n.Step(n.Load(a)) })
+	case swarm.ServeNodes:
+		n.serveNodes(a)
+	case swarm.Serve:
+		n.serveLeaves(a)
+	case swarm.ServeSlice:
+		n.serveSlice(a)
 	}
 }
 

@@ -7,7 +7,8 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
 
@@ -54,7 +55,7 @@ func (f *File) Cids() []cid.Cid {
 	return list
 }
 
-// Keep puts blocks in the store without telling the machines.
+// Keep puts blocks in the store without telling the engine.
 func (n *Node) Keep(blocks ...block.Block) {
 	for _, b := range blocks {
 		n.Store[b.Cid()] = b
@@ -91,14 +92,6 @@ func (n *Node) Load(a swarm.Load) swarm.Loaded {
 	return swarm.Loaded{Key: a.Key, Index: x}
 }
 
-// deliverAndCancel delivers a block of the swarm, and cancels bitswap's wants for it.
-func (n *Node) deliverAndCancel(b block.Block) {
-	for _, f := range n.waitersOf(b.Cid()) {
-		n.Step(swap.Drop{Session: f.session, Cids: []cid.Cid{b.Cid()}})
-	}
-	n.deliver(b)
-}
-
 // count tallies a block that has come over the line.
 func (n *Node) count(b block.Block) {
 	t := &n.w.Tally
@@ -109,7 +102,7 @@ func (n *Node) count(b block.Block) {
 	}
 }
 
-// deliver stores a block and hands it to the fetches. The machines hear of it once it is written.
+// deliver stores a block and hands it to the fetches. The engine hears of it once it is written.
 func (n *Node) deliver(b block.Block) {
 	if !n.Has(b.Cid()) {
 		n.w.Tally.Delivered++
@@ -118,8 +111,5 @@ func (n *Node) deliver(b block.Block) {
 	for _, f := range n.waitersOf(b.Cid()) {
 		f.answer(b.Cid())
 	}
-	n.after(storeTime, func() {
-		n.Step(swap.Held{Blocks: []swap.Sized{{Cid: b.Cid(), Size: b.Size()}}})
-		n.Step(swarm.Held{Blocks: []swarm.Sized{{Cid: b.Cid(), Size: b.Size()}}})
-	})
+	n.after(storeTime, func() { n.Step(engine.Held{Blocks: []machine.Sized{{Cid: b.Cid(), Size: b.Size()}}}) })
 }

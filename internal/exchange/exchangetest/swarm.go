@@ -4,48 +4,25 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/ipfs/go-cid"
-
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/tail"
 )
 
-// carrySwarm carries out an action of the swarm machine on the simulated network, in place of the real driver.
-func (n *Node) carrySwarm(action swarm.Action) {
-	switch a := action.(type) {
-	case swarm.Send:
-		c := n.life.conns[n.w.byID[a.Peer]]
-		c.soon(func() { n.Step(swarm.Sent{Peer: a.Peer}) })
-		c.control(func() { c.to.receiveControl(n, a.Frames) })
-	case swarm.Load:
-		n.after(storeTime, func() { n.Step(n.Load(a)) })
-	case swarm.ServeNodes:
-		n.serveNodes(a)
-	case swarm.Serve:
-		n.serveLeaves(a)
-	case swarm.ServeSlice:
-		n.serveSlice(a)
-	case swarm.Join:
-		leaf := n.w.files[a.Key.Root].Leaves[a.Number]
-		if !bytes.Equal(a.Data, leaf.RawData()) {
-			n.w.failf("%s has joined wrong bytes to leaf %d", n, a.Number)
-		}
-		n.after(0, func() { n.Step(swarm.Joined{Key: a.Key, Number: a.Number, Block: leaf}) })
-	case swarm.Deliver:
-		n.deliverAndCancel(a.Block)
-	case swarm.Settled:
-		for _, f := range n.fetchesOf(a.IDs) {
-			n.after(0, f.settled)
-		}
-	case swarm.Lack:
-		for _, f := range n.fetchesOf(a.IDs) {
-			f.wantByCID(a.Cids)
-			f.wantByCID([]cid.Cid{a.First}) // a second want puts it before the others
-		}
-	case swarm.Ban:
-		n.ban(n.w.byID[a.Peer], a.For)
+func (n *Node) sendFrames(a swarm.Send) {
+	c := n.life.conns[n.w.byID[a.Peer]]
+	c.soon(func() { n.Step(swarm.Sent{Peer: a.Peer}) })
+	c.control(func() { c.to.receiveControl(n, a.Frames) })
+}
+
+func (n *Node) join(a fetch.Join) {
+	leaf := n.w.files[a.Key.Root].Leaves[a.Number]
+	if !bytes.Equal(a.Data, leaf.RawData()) {
+		n.w.failf("%s has joined wrong bytes to leaf %d", n, a.Number)
 	}
+	n.after(0, func() { n.Step(fetch.Joined{Key: a.Key, Number: a.Number, Block: leaf}) })
 }
 
 // receiveControl takes control frames. A Mute node hears only answers.
@@ -60,8 +37,11 @@ func (n *Node) receiveControl(from *Node, frames []frame.Frame) {
 		})
 	}
 	for _, f := range frames {
-		if closed, ok := f.(frame.Close); ok {
-			n.life.conns[from].stopWrites(closed.Channel)
+		switch f := f.(type) {
+		case frame.Open:
+			n.w.Tally.Channels++
+		case frame.Close:
+			n.life.conns[from].stopWrites(f.Channel)
 		}
 	}
 	n.Step(swarm.Frames{Peer: from.ID, Frames: frames})
@@ -84,10 +64,7 @@ func (c *conn) reply(channel uint32, size int, served *swarm.Served, arrive func
 func (n *Node) serveNodes(a swarm.ServeNodes) {
 	to, f := n.w.byID[a.Peer], n.w.files[a.Key.Root]
 	n.life.conns[to].reply(a.Channel, f.Root.Size(), &swarm.Served{Peer: a.Peer, Seq: a.Seq, Size: f.Root.Size()}, func() {
-		if len(to.waitersOf(a.Key.Root)) > 0 {
-			to.deliverAndCancel(f.Root)
-		}
-		to.Keep(f.Root)
+		to.Step(swarm.Walked{Peer: n.ID, Channel: a.Channel, Nodes: []block.Block{f.Root}})
 		to.Step(swarm.Indexed{Peer: n.ID, Channel: a.Channel, Leaves: f.Cids()[1:], Nodes: 1, Pushed: a.Pushed})
 	})
 }

@@ -10,21 +10,21 @@ const (
 	paceMin  = 16 << 10
 )
 
-// Pace spaces replies so that together they keep to a limit: the next begins when the limit allows it, however fast
-// the link is. A reply that began earlier would only make all of them late. The zero Pace has no limit.
-type Pace struct {
+// UploadLimit spaces replies so that together they keep to a limit: the next begins when the limit allows it, however fast
+// the link is. A reply that began earlier would only make all of them late. The zero UploadLimit has no limit.
+type UploadLimit struct {
 	limit float64   // bytes/s; 0 is none
 	free  time.Time // when the replies so far have used up their share of the limit
 }
 
 // Set changes the limit, in bytes/s; 0 is none.
-func (p *Pace) Set(limit int64) { *p = Pace{limit: float64(limit)} }
+func (p *UploadLimit) Set(limit int64) { *p = UploadLimit{limit: float64(limit)} }
 
 // Limited reports whether there is a limit.
-func (p *Pace) Limited() bool { return p.limit > 0 }
+func (p *UploadLimit) Limited() bool { return p.limit > 0 }
 
 // Begin notes that a reply of size bytes begins.
-func (p *Pace) Begin(now time.Time, size int) {
+func (p *UploadLimit) Begin(now time.Time, size int) {
 	if p.limit == 0 || size == 0 {
 		return
 	}
@@ -36,7 +36,7 @@ func (p *Pace) Begin(now time.Time, size int) {
 }
 
 // Ready is when the next reply may begin.
-func (p *Pace) Ready(now time.Time) time.Time {
+func (p *UploadLimit) Ready(now time.Time) time.Time {
 	if p.free.Before(now) {
 		return now
 	}
@@ -44,7 +44,7 @@ func (p *Pace) Ready(now time.Time) time.Time {
 }
 
 // Reply returns how many bytes a reply of several blocks may have: most, or less under a limit.
-func (p *Pace) Reply(most int) int {
+func (p *UploadLimit) Reply(most int) int {
 	if p.limit == 0 {
 		return most
 	}

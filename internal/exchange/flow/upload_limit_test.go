@@ -10,7 +10,7 @@ import (
 // TestPace: replies begin as fast as the limit allows and no faster, after a pause too.
 func TestPace(t *testing.T) {
 	const limit, size, quantum = 100_000, 30_000, 256 << 10
-	var p flow.Pace
+	var p flow.UploadLimit
 	now := time.Unix(1e9, 0)
 	if at := p.Ready(now); !at.Equal(now) || p.Reply(quantum) != quantum {
 		t.Errorf("without a limit: ready at %v, replies of %d", at, p.Reply(quantum))

@@ -1,6 +1,6 @@
 // Package flow implements flow and congestion control, so that transfers fill a
 // link without queueing in front of it. Window sizes the request pipeline to one peer, and Uplink the data in flight to
-// all. Brake prevents bufferbloat by keeping the bottleneck's queue short. Pace and Appetite enforce the upload and
+// all. Brake prevents bufferbloat by keeping the bottleneck's queue short. UploadLimit and DownloadLimit enforce the upload and
 // download limits. Read window.go first.
 //
 // It does no I/O: callers pass the time and their measurements.
@@ -19,8 +19,8 @@ const (
 	WindowStart = 1 << 20  // bytes; fills 160 Mbit/s at 50 ms from the first moment
 	WindowMax   = 16 << 20 // bytes
 	windowMin   = 64 << 10 // bytes, once a rate was measured
-	blocksMin   = 3        // blocks that always fit a window
-	blocksStart = 8        // replaces blocksMin before a rate was measured
+	// DepthMin is the pipeline depth that no limit cuts: one block or slice arriving, and one behind it.
+	DepthMin = 2
 	// sampleMin is the shortest time over which a rate is measured: shorter
 	// ones measure bursts of the operating system.
 	sampleMin = 50 * time.Millisecond
@@ -110,16 +110,6 @@ func (w *Window) Finish(out int) time.Duration {
 	rate := w.Rate
 	rate = cmp.Or(rate, RateUnknown)
 	return w.RTT + time.Duration(float64(out)/rate*float64(time.Second))
-}
-
-// Fits reports whether one more block may be requested from a peer that already owes n blocks of size bytes in all.
-func (w *Window) Fits(n, size int) bool {
-	least := blocksMin
-	if w.Rate == 0 {
-		least = blocksStart
-	}
-	// The window may be exceeded by one block, to make up for the one that has half arrived.
-	return n < least || size < w.Size
 }
 
 // RateUnknown is the rate assumed for a peer or an uplink before it was measured, in bytes/s.

@@ -4,11 +4,12 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
-// loadsMax is how many DAGs are walked at a time on behalf of other peers.
-const loadsMax = 4
+// channelsMax is how many channels a peer may have open. Further ones are refused as busy, and it asks again.
+const channelsMax = 256
 
 // handleOpen accepts or refuses a peer's new channel. It returns false if the channel's number is in use.
 func (m *Machine) handleOpen(r *remote, f frame.Open) bool {
@@ -18,37 +19,39 @@ func (m *Machine) handleOpen(r *remote, f frame.Open) bool {
 
 	// A DAG that the peer may not see gets a masked key, whose Load always fails. The Open then takes the same path as
 	// one for an absent DAG, so the answer does not reveal that the DAG is here.
-	key := NewKey(f.Root, f.Stops)
+	key := skeleton.NewKey(f.Root, f.Stops)
 	cause := m.forbiddenBlock(r, key)
-	key.masked = cause.Defined()
+	key = key.Masked(cause.Defined())
 
 	// Writes outlive their channels, so they need a limit of their own.
 	peerBusy := r.channels() >= channelsMax || len(r.writes) >= 2*channelsMax
-	storeBusy := m.dags[key] == nil && m.loads() >= loadsMax
-	if peerBusy || storeBusy {
+	if peerBusy || (m.dags[key] == nil && !m.makeRoom()) {
 		m.send(r, frame.End{Channel: f.Channel, Reason: frame.EndBusy})
 		return true
 	}
 
 	// A peer has one channel per DAG, so a new one replaces the old. forgetTheirs may remove the link with it.
+	if old := r.linkTo(m.dags[key]); old != nil && old.theirs.state != channelClosed {
+		m.forgetTheirs(old)
+	}
 	d := m.dag(key)
 	l := m.link(r, d)
-	if l.theirs.state != channelClosed {
-		m.forgetTheirs(l)
-		l = m.link(r, d)
-	}
 	l.theirs = inChannel{number: f.Channel, state: channelOpening, open: f, cause: cause, ending: make(map[int]bool)}
-	m.forgetRefusal(l) // a peer that did not know the DAG now fetches it too
+	if l.mine.refused != 0 { // a peer that did not know the DAG now fetches it too
+		l.supplier.Invited()
+	}
 
-	// The answer needs the DAG's leaves. Without them, ask the store, unless our own fetch is still seeking the nodes.
+	// The answer needs the DAG's leaves. Without them, ask the store, unless our own download is still seeking the nodes.
 	switch {
 	case d.state == dagKnown:
 		m.admit(l)
 	case d.state == dagLoading: // the end of the Load answers
-	case d.fetch == nil:
-		m.becomeLoading(d, nil)
+	case d.download == nil:
+		d.state = dagWaiting
+		m.startLoads()
 	default:
 		m.becomeDeferred(l)
+		d.reportLack()
 	}
 	return true
 }
@@ -64,19 +67,9 @@ func (m *Machine) becomeDeferred(l *link) {
 	m.send(l.r, frame.Have{Channel: l.theirs.number})
 }
 
-// loads returns how many DAGs are being loaded.
-func (m *Machine) loads() (n int) {
-	for _, d := range m.dags {
-		if d.state == dagLoading {
-			n++
-		}
-	}
-	return n
-}
-
 // admit answers an Open now that the leaves are known.
 func (m *Machine) admit(l *link) {
-	d, f := l.d, l.theirs.open
+	f := l.theirs.open
 	if l.countsOtherLeaves() {
 		m.endTheirs(l, frame.EndWrong)
 		return
@@ -87,7 +80,7 @@ func (m *Machine) admit(l *link) {
 	if f.Nodes {
 		m.serveNodes(l)
 	}
-	list := l.shown().ranges()
+	list := rangesOfSet(l.shown())
 	if len(list) == 0 {
 		m.send(l.r, frame.Have{Channel: f.Channel})
 	}
@@ -95,15 +88,11 @@ func (m *Machine) admit(l *link) {
 		m.send(l.r, frame.Have{Channel: f.Channel, Ranges: part})
 	}
 	m.announceTails(l)
-	m.touch(d)
+	l.reportLeecher()
 	m.uploads.Review()
 	if early := l.theirs.early; early != nil && !m.handleRequest(l, early, 0) {
-		m.do(Report{Peer: l.r.id, Fault: fault.ExchangeFrame})
+		m.report(l.r, fault.ExchangeFrame)
 	}
-	if l.mine.state == channelClosed && d.fetch != nil && d.fetch.left > 0 && m.mayOpen(l.r, d) {
-		m.openMine(l, false)
-	}
-	m.seekLeaves(d) // now that it is shared, bitswap peers qualify
 }
 
 // endTheirs closes the peer's channel and tells it why.
@@ -118,7 +107,15 @@ func (m *Machine) endTheirs(l *link, reason frame.EndReason) {
 func (m *Machine) forgetTheirs(l *link) {
 	m.uploads.Clear(l.queue)
 	l.theirs = inChannel{}
-	if l.mine.state == channelClosed {
-		m.unlink(l)
+	if l.supplier != nil {
+		l.supplier.Leeches(false)
+	}
+	if l.mine.state != channelClosed || l.mine.refused != 0 {
+		return
+	}
+
+	m.unlink(l)
+	if l.d.state == dagWaiting && len(l.d.links) == 0 && m.dags[l.d.key] == l.d {
+		m.forget(l.d)
 	}
 }

@@ -7,61 +7,20 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
-	"github.com/p2pnode/p2pnode/internal/exchange/machine"
+	"github.com/p2pnode/p2pnode/internal/exchange/leafset"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 )
 
-// This file applies permissions: which peers may be asked about a DAG, and which of its blocks a peer may see.
+// This file applies permissions: which blocks of a DAG a peer may see.
 
-const (
-	// refusalsMax is how many refused Opens of a peer are remembered. The oldest are evicted, and the peer repeats
-	// those after refuseTime.
-	refusalsMax = 64
-	// reopensMax is how often a peer may invite us to repeat an Open of one DAG before refuseTime is over.
-	reopensMax = 8
-)
+// refusalsMax is how many refused Opens of a peer are remembered. The oldest are evicted, and the peer repeats those by itself.
+const refusalsMax = 64
 
 // refusal is an Open that was ended for lack of permission.
 type refusal struct {
 	channel uint32
-	key     Key
+	key     skeleton.Key
 	cause   cid.Cid // the block that the peer could not see
-}
-
-// permits reports whether any session of the fetch may name the DAG to the peer.
-func (f *fetch) permits(id peer.ID) bool {
-	return slices.ContainsFunc(f.ids, func(session uint64) bool {
-		may := f.may[session]
-		if may == nil {
-			return (f.outsider == nil || !f.outsider(id)) && f.clearance(id).Allows()
-		}
-		return may(id) && (!f.public[session] || f.clearance(id).Allows())
-	})
-}
-
-// clearanceFor returns a function for a peer's least clearance among the CIDs that an Open of the DAG names. The stops
-// may be of another DAG. It looks no further than the first that is not cleared, since one proof often clears them all.
-func (m *Machine) clearanceFor(key Key) func(peer.ID) machine.Clearance {
-	if m.o.Clearance == nil {
-		return func(peer.ID) machine.Clearance { return machine.Trusted }
-	}
-	stops := key.Stops()
-	return func(id peer.ID) machine.Clearance {
-		least := m.o.Clearance(id, key.Root)
-		for _, c := range stops {
-			stop := m.o.Clearance(id, c)
-			least = min(least, stop)
-			if !stop.Allows() {
-				break
-			}
-		}
-		return least
-	}
-}
-
-// MayAsk reports whether a DAG may be named to a peer. One that is not being fetched may.
-func (m *Machine) MayAsk(key Key, id peer.ID) bool {
-	d := m.dags[key]
-	return d == nil || d.fetch == nil || d.fetch.permits(id)
 }
 
 func (m *Machine) mayServe(r *remote, c cid.Cid) bool {
@@ -69,13 +28,13 @@ func (m *Machine) mayServe(r *remote, c cid.Cid) bool {
 }
 
 // forbiddenBlock returns a block because of which the DAG must look absent to the peer, or cid.Undef. That is any block
-// that a walk must read and the peer may not have, or the root while only a fetch that excludes the peer knows of it.
-func (m *Machine) forbiddenBlock(r *remote, key Key) cid.Cid {
+// that a walk must read and the peer may not have, or the root while only a download that excludes the peer knows of it.
+func (m *Machine) forbiddenBlock(r *remote, key skeleton.Key) cid.Cid {
 	d := m.dags[key]
 	if !m.mayServe(r, key.Root) {
 		return key.Root
 	}
-	if d != nil && d.state == dagAsked && !m.MayAsk(key, r.id) {
+	if d != nil && d.state == dagAsked && d.download != nil && !d.download.Permits(r.source) {
 		return key.Root
 	}
 	if d == nil || d.state != dagKnown || m.o.MayServe == nil {
@@ -87,7 +46,7 @@ func (m *Machine) forbiddenBlock(r *remote, key Key) cid.Cid {
 		}
 	}
 	for i, c := range d.leaves {
-		if d.have.has(i) && c.Type() != cid.Raw && !m.mayServe(r, c) {
+		if d.have.Has(i) && c.Type() != cid.Raw && !m.mayServe(r, c) {
 			return c
 		}
 	}
@@ -105,8 +64,7 @@ func (m *Machine) refuseIfForbidden(l *link) bool {
 
 // refuse ends the peer's channel as for an absent DAG, and remembers the refusal for liftRefusal.
 func (m *Machine) refuse(l *link, cause cid.Cid) {
-	r, x := l.r, refusal{l.theirs.number, l.d.key, cause}
-	x.key.masked = false
+	r, x := l.r, refusal{l.theirs.number, l.d.key.Masked(false), cause}
 	m.endTheirs(l, frame.EndUnknown)
 	r.refusals = slices.DeleteFunc(r.refusals, func(o refusal) bool { return o.key == x.key })
 	if !m.liftRefusal(r, x) { // the permission may have come during the Load
@@ -120,10 +78,10 @@ func (m *Machine) liftRefusal(r *remote, x refusal) bool {
 	if !m.mayServe(r, x.cause) || m.forbiddenBlock(r, x.key).Defined() {
 		return false
 	}
-	if d := m.dags[x.key]; d != nil && d.fetch != nil && d.fetch.permits(r.id) {
+	if d := m.dags[x.key]; d != nil && d.download != nil && d.download.Permits(r.source) {
 		m.inviteReopen(r, Checked{Channel: x.channel})
 	} else {
-		m.do(Check{Peer: r.id, Channel: x.channel, Cid: x.cause})
+		m.Do(Check{Peer: r.id, Channel: x.channel, Cid: x.cause})
 	}
 	return true
 }
@@ -135,43 +93,23 @@ func (m *Machine) inviteReopen(r *remote, e Checked) {
 	}
 }
 
-// reopenIfInvited opens a DAG again if a Have is for a channel that the peer has refused.
-func (m *Machine) reopenIfInvited(r *remote, channel uint32) {
-	l := find(r.links, func(l *link) bool { return l.mine.refused != 0 && l.mine.refused == channel })
-	if l != nil && m.forgetRefusal(l) {
-		m.seek(l.d)
-	}
-}
-
-// forgetRefusal lets our channel be opened again at once if the peer has ended it as unknown, and reports whether it did.
-func (m *Machine) forgetRefusal(l *link) bool {
-	if l.mine.refused == 0 || l.reopens == reopensMax {
-		return false
-	}
-	l.reopens++
-	l.mine.refused, l.mine.reopenAt = 0, m.now
-	return true
-}
-
 // shown returns the stored leaves that the peer may see.
-func (l *link) shown() leaves {
+func (l *link) shown() leafset.Set {
 	if l.hidden == nil {
 		return l.d.have
 	}
 	shown := slices.Clone(l.d.have)
-	for k, w := range l.hidden {
-		shown[k] &^= w
-	}
+	shown.RemoveAll(l.hidden)
 	return shown
 }
 
-func (l *link) shows(i int) bool { return l.d.have.has(i) && (l.hidden == nil || !l.hidden.has(i)) }
+func (l *link) shows(i int) bool { return l.d.have.Has(i) && (l.hidden == nil || !l.hidden.Has(i)) }
 
 func (l *link) hide(i int) {
 	if l.hidden == nil {
-		l.hidden, l.queue.Shows = newLeaves(len(l.d.leaves)), l.shows
+		l.hidden, l.queue.Shows = leafset.New(len(l.d.leaves)), l.shows
 	}
-	l.hidden.add(i)
+	l.hidden.Add(i)
 }
 
 // updateHidden recomputes which stored leaves are hidden from the peer.
@@ -181,7 +119,7 @@ func (m *Machine) updateHidden(l *link) {
 	}
 	l.hidden, l.queue.Shows = nil, nil
 	for i, c := range l.d.leaves {
-		if l.d.have.has(i) && !m.mayServe(l.r, c) {
+		if l.d.have.Has(i) && !m.mayServe(l.r, c) {
 			l.hide(i)
 		}
 	}
@@ -204,70 +142,21 @@ func (m *Machine) splitVisible(l *link, fresh []int) (shown, receipts []int) {
 	return shown, receipts
 }
 
-func (m *Machine) restrict(e Restrict) {
-	d := m.fetches[e.ID]
-	if d == nil {
-		return
-	}
-	d.fetch.may[e.ID], d.fetch.public[e.ID] = e.May, e.Public
-	if e.May == nil {
-		delete(d.fetch.may, e.ID)
-	}
-	m.admitAudience(d, e.Audience)
-	m.reconsiderFetch(d)
-}
-
-// admitAudience keeps the bytes of earlier and later senders apart, unless they belong to one audience.
-func (m *Machine) admitAudience(d *dag, audience string) {
-	f := d.fetch
-	if audience != "" && audience == f.audience {
-		return
-	}
-	f.unmixed, f.slicing = true, false
-	m.closeTails(d)
-}
-
-// reconsiderFetch applies a change of the sessions that fetch a DAG, or of their restrictions.
-func (m *Machine) reconsiderFetch(d *dag) {
-	for _, l := range slices.Clone(d.links) {
-		m.reconsiderLink(l)
-	}
+// ReconsiderPeers applies new answers of Options.MayServe and of the downloads, for these peers or for any if there are none.
+func (m *Machine) ReconsiderPeers(peers []peer.ID) {
 	for _, r := range m.order {
-		r.refusals = slices.DeleteFunc(r.refusals, func(x refusal) bool { return x.key == d.key && m.liftRefusal(r, x) })
-	}
-	m.seek(d)
-}
-
-func (m *Machine) reconsider(e Reconsider) {
-	for _, r := range m.order {
-		if len(e.Peers) > 0 && !slices.Contains(e.Peers, r.id) {
+		if len(peers) > 0 && !slices.Contains(peers, r.id) {
 			continue
 		}
 		r.refusals = slices.DeleteFunc(r.refusals, func(x refusal) bool { return m.liftRefusal(r, x) })
 		for _, l := range slices.Clone(r.links) {
-			if f := l.d.fetch; len(e.Peers) > 0 && f != nil && len(f.may) > 0 && l.mine.refused != 0 {
-				l.mine.reopenAt = m.now // its own view of us has probably changed too
-			}
 			m.reconsiderLink(l)
-		}
-	}
-	for _, d := range m.inOrder() {
-		if d.fetch != nil && (len(d.fetch.may) > 0 || m.o.Outsider != nil || m.o.Clearance != nil) {
-			m.seek(d)
 		}
 	}
 }
 
-// reconsiderLink closes the channels that have lost their permission, and updates which leaves the peer sees on one
-// that stays open.
+// reconsiderLink ends the peer's channel if it has lost its permission, and otherwise updates which leaves it sees.
 func (m *Machine) reconsiderLink(l *link) {
-	if f := l.d.fetch; f != nil && !f.permits(l.r.id) {
-		m.closeMine(l)
-		m.watch(l.r)
-		if l.theirs.state == channelClosed {
-			m.unlink(l)
-		}
-	}
 	if l.theirs.state == channelClosed || l.theirs.state == channelOpening || m.refuseIfForbidden(l) || l.theirs.state != channelOpen {
 		return
 	}
@@ -275,11 +164,9 @@ func (m *Machine) reconsiderLink(l *link) {
 	m.updateHidden(l)
 	m.miss(l, frame.MissGone, l.queue.Remove(func(i int) bool { return m.shownTail(l, i) == 0 }))
 	var fresh []int
-	for w, word := range before {
-		for i := range inWord(w, word) {
-			if l.shows(i) {
-				fresh = append(fresh, i)
-			}
+	for i := range before.All() {
+		if l.shows(i) {
+			fresh = append(fresh, i)
 		}
 	}
 	if len(fresh) > 0 {

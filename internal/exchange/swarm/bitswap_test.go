@@ -6,8 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
 	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
@@ -19,9 +23,7 @@ func TestSimBitswapPeers(t *testing.T) {
 		s := newSim(t, seed, 64, 256<<10)
 		nodes := []*node{s.node(50*ms, 10*mbit).fillUp()}
 		for range bitswapPeers {
-			g := s.node(50*ms, 10*mbit).fillUp()
-			g.Translated = true
-			nodes = append(nodes, g)
+			nodes = append(nodes, s.nodeWith(exchangetest.BitswapOnly, 50*ms, 10*mbit).fillUp())
 		}
 		fetchers := []*node{s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)}
 		for i, f := range fetchers {
@@ -31,7 +33,7 @@ func TestSimBitswapPeers(t *testing.T) {
 		}
 		began := s.Now()
 		for _, f := range fetchers {
-			f.Step(swarm.Fetch{ID: 1, Root: s.root})
+			f.Step(fetch.DAG{Session: 1, Root: s.root})
 		}
 		done := func() bool { return !slices.ContainsFunc(fetchers, func(n *node) bool { return n.done.IsZero() }) }
 		if !s.Run(time.Minute, done) {
@@ -39,7 +41,7 @@ func TestSimBitswapPeers(t *testing.T) {
 		}
 		for _, f := range fetchers {
 			took = max(took, f.done.Sub(began))
-			dups += int(f.Swarm.Stats().DupLeaves)
+			dups += int(f.Swarm.Stats().DupLeaves + f.Bitswap.Stats().DupBlocks)
 		}
 		for _, g := range nodes[1:] {
 			fromBitswapPeers += g.Sent / (256 << 10)
@@ -64,8 +66,8 @@ func besideSilent(t *testing.T, leaves, bitswapPeers int) (*sim, *node) {
 	near.Keep(s.Root)
 	s.connect(get, near)
 	for range bitswapPeers {
-		o := s.node(0, 10*mbit).fillUp()
-		o.Manner, o.Translated = exchangetest.Boaster, true
+		o := s.nodeWith(exchangetest.BitswapOnly, 0, 10*mbit).fillUp()
+		o.Manner = exchangetest.Boaster
 		s.connect(get, o)
 	}
 	return s, get
@@ -79,7 +81,7 @@ func TestSilentBitswapPeers(t *testing.T) {
 			s, get := besideSilent(t, leaves, silent)
 			s.connect(get, s.node(600*ms, 10*mbit).fillUp())
 			began := s.Now()
-			get.Step(swarm.Fetch{ID: 1, Root: s.root})
+			get.Step(fetch.DAG{Session: 1, Root: s.root})
 			if !s.Run(5*time.Minute, func() bool { return !get.done.IsZero() }) {
 				t.Fatalf("%d silent bitswap peers: %d of %d leaves", silent, get.got, leaves)
 			}
@@ -97,11 +99,12 @@ func TestOnlySilentBitswapPeers(t *testing.T) {
 	for _, silent := range []int{1, 2, 8} {
 		s, get := besideSilent(t, 1, silent)
 		began := s.Now()
-		get.Step(swarm.Fetch{ID: 1, Root: s.root})
-		if !s.Run(5*time.Minute, func() bool { return !get.lacked.IsZero() }) {
+		get.Step(fetch.DAG{Session: 1, Root: s.root})
+		get.Step(fetch.Want{Session: 1, Cids: s.Cids()[1:]})
+		if !s.Run(5*time.Minute, func() bool { return get.Downloads.Seeks(s.Leaves[0].Cid()) }) {
 			t.Fatalf("%d silent bitswap peers: the leaf is never said to be lacking", silent)
 		}
-		took := get.lacked.Sub(began)
+		took := s.Now().Sub(began)
 		t.Logf("%d silent bitswap peers: %v", silent, took)
 		if took > 20*time.Second {
 			t.Errorf("%d silent bitswap peers: %v until the leaf was said to be lacking", silent, took)
@@ -109,16 +112,15 @@ func TestOnlySilentBitswapPeers(t *testing.T) {
 	}
 }
 
-// TestBitswapPeerAlone: who only has bitswap peers asks them nothing: what it needs is unclaimed.
+// Without a swarm, a bitswap peer is asked only for the blocks that a session waits for.
 func TestBitswapPeerAlone(t *testing.T) {
 	s := newSim(t, 1, 8, 1000)
-	get, g := s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit).fillUp()
-	g.Translated = true
-	s.connect(get, g)
-	get.Step(swarm.Fetch{ID: 1, Root: s.root})
+	get := s.node(50*ms, 10*mbit)
+	s.connect(get, s.nodeWith(exchangetest.BitswapOnly, 50*ms, 10*mbit).fillUp())
+	get.fetchRoot()
 	s.Run(5*time.Second, nil)
-	if c := get.Swarm.Claim(1, s.root); c != swarm.Unclaimed || get.got > 0 {
-		t.Errorf("the root is claimed: %d, %d leaves have come", c, get.got)
+	if !get.Has(s.root) || get.got > 0 {
+		t.Errorf("the root has come: %t, and %d leaves; want only the root", get.Has(s.root), get.got)
 	}
 }
 
@@ -136,10 +138,10 @@ func opened(sent []frame.Frame) (channel uint32) {
 // nodes, exchange it as soon as one has got them by another protocol.
 func TestNodesFromElsewhere(t *testing.T) {
 	s := newSim(t, 1, 4, 1000)
-	m, now := swarm.New(swarm.Options{}), s.Now()
+	m, now := engine.New(engine.Options{}), s.Now()
 	var sent []frame.Frame
-	var loads, settled int
-	step := func(e swarm.Event) {
+	var loads int
+	step := func(e any) {
 		now = now.Add(ms)
 		for _, a := range m.Step(now, e) {
 			switch a := a.(type) {
@@ -147,42 +149,40 @@ func TestNodesFromElsewhere(t *testing.T) {
 				sent = append(sent, a.Frames...)
 			case swarm.Load:
 				loads++
-			case swarm.Settled:
-				settled++
 			}
 		}
 		if err := m.Invariants(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	missing := swarm.Loaded{Key: swarm.Key{Root: s.root}, Err: errors.New("not there"), Missing: s.root}
-	step(swarm.PeerUp{Peer: "other"})
-	step(swarm.Fetch{ID: 1, Root: s.root})
+	missing := swarm.Loaded{Key: skeleton.Key{Root: s.root}, Err: errors.New("not there"), Missing: s.root}
+	step(engine.Peer{Swarm: true, ID: "other"})
+	step(fetch.DAG{Session: 1, Root: s.root})
 	step(swarm.Frames{Peer: "other", Frames: []frame.Frame{frame.Open{Channel: 9, Root: s.root, Nodes: true}}})
 	step(missing)
 	step(swarm.Sent{Peer: "other"})
 	if !slices.ContainsFunc(sent, func(f frame.Frame) bool { h, ok := f.(frame.Have); return ok && h.Channel == 9 && len(h.Ranges) == 0 }) {
 		t.Fatalf("who fetches it too was told %v, want that nodes may follow", sent)
 	}
-	step(swarm.Held{Blocks: []swarm.Sized{{Cid: s.Leaves[0].Cid(), Size: 1000}}})
+	step(engine.Held{Blocks: []machine.Sized{{Cid: s.Leaves[0].Cid(), Size: 1000}}})
 	step(swarm.Frames{Peer: "other", Frames: []frame.Frame{frame.Have{Channel: opened(sent)}}})
 	if loads != 1 {
 		t.Errorf("%d loads after another block has come", loads)
 	}
-	step(swarm.Held{Blocks: []swarm.Sized{{Cid: s.root, Size: 10}}})
+	step(engine.Held{Blocks: []machine.Sized{{Cid: s.root, Size: 10}}})
 	if loads != 2 {
 		t.Fatalf("%d loads after the missing block has come", loads)
 	}
 	step(missing) // another node that is not there either
-	step(swarm.Held{Blocks: []swarm.Sized{{Cid: s.root, Size: 10}}})
+	step(engine.Held{Blocks: []machine.Sized{{Cid: s.root, Size: 10}}})
 	x := swarm.Index{Nodes: 1, Sizes: []int{1000, -1, -1, -1}}
 	for _, b := range s.Leaves {
 		x.Leaves = append(x.Leaves, b.Cid())
 	}
 	sent = nil
-	step(swarm.Loaded{Key: swarm.Key{Root: s.root}, Index: x})
-	if c := m.Claim(1, s.Leaves[1].Cid()); loads != 3 || c != swarm.Claimed || settled == 0 {
-		t.Errorf("%d loads, settled %d times, claim %d of a leaf that has not come", loads, settled, c)
+	step(swarm.Loaded{Key: skeleton.Key{Root: s.root}, Index: x})
+	if p := m.Downloads.Progress(1); loads != 3 || p.Missing != 3 {
+		t.Errorf("after %d loads the download lacks %d leaves, want 3 and 3", loads, p.Missing)
 	}
 	if !slices.ContainsFunc(sent, func(f frame.Frame) bool {
 		h, ok := f.(frame.Have)

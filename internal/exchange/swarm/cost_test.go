@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
@@ -13,21 +16,21 @@ import (
 // bigDAG is a machine that knows a DAG of many leaves, and one peer.
 type bigDAG struct {
 	*sim
-	m *swarm.Machine
+	m *engine.Engine
 }
 
 // newBigDAG starts with an event that loads the DAG. All leaves have the size, -1 if none is stored.
 // It returns the frames that the peer is sent.
-func newBigDAG(t *testing.T, size int, first func(*sim) swarm.Event) (bigDAG, []frame.Frame) {
-	b := bigDAG{newSim(t, 1, 1<<17, 8), swarm.New(swarm.Options{})}
+func newBigDAG(t *testing.T, size int, first func(*sim) any) (bigDAG, []frame.Frame) {
+	b := bigDAG{newSim(t, 1, 1<<17, 8), engine.New(engine.Options{})}
 	x := swarm.Index{Nodes: 1}
 	for _, l := range b.Leaves {
 		x.Leaves, x.Sizes = append(x.Leaves, l.Cid()), append(x.Sizes, size)
 	}
-	return b, b.feed(swarm.PeerUp{Peer: "p"}, first(b.sim), swarm.Loaded{Key: swarm.Key{Root: b.root}, Index: x})
+	return b, b.feed(engine.Peer{Swarm: true, ID: "p"}, first(b.sim), swarm.Loaded{Key: skeleton.Key{Root: b.root}, Index: x})
 }
 
-func (b bigDAG) feed(events ...swarm.Event) (sent []frame.Frame) {
+func (b bigDAG) feed(events ...any) (sent []frame.Frame) {
 	for k := 0; k < len(events); k++ {
 		for _, a := range b.m.Step(b.Now(), events[k]) {
 			if s, ok := a.(swarm.Send); ok {
@@ -51,10 +54,10 @@ func (b bigDAG) cheaply(n int, frames ...frame.Frame) {
 	b.t.Logf("%v each", time.Since(began)/time.Duration(n))
 }
 
-func says(frames ...frame.Frame) swarm.Event { return swarm.Frames{Peer: "p", Frames: frames} }
-func span(first, count int) []frame.Range    { return []frame.Range{{First: first, Count: count}} }
-func reading(s *sim) swarm.Event             { return swarm.Fetch{ID: 1, Root: s.root, Order: swarm.Forward} }
-func opening(s *sim) swarm.Event             { return says(frame.Open{Channel: 1, Root: s.root}) }
+func says(frames ...frame.Frame) any      { return swarm.Frames{Peer: "p", Frames: frames} }
+func span(first, count int) []frame.Range { return []frame.Range{{First: first, Count: count}} }
+func reading(s *sim) any                  { return fetch.DAG{Session: 1, Root: s.root, Order: fetch.Forward} }
+func opening(s *sim) any                  { return says(frame.Open{Channel: 1, Root: s.root}) }
 
 func TestCostOfVastMiss(t *testing.T) {
 	b, sent := newBigDAG(t, -1, reading)
@@ -133,9 +136,9 @@ func TestCostOfLeavesOutOfReach(t *testing.T) {
 // A frame with too many ranges would be malformed.
 func TestScatteredLeavesAreAnnouncedInParts(t *testing.T) {
 	b, _ := newBigDAG(t, -1, opening)
-	var held swarm.Held
+	var held engine.Held
 	for i := range frame.RangesMax + 1 {
-		held.Blocks = append(held.Blocks, swarm.Sized{Cid: b.Leaves[2*i].Cid(), Size: 8})
+		held.Blocks = append(held.Blocks, machine.Sized{Cid: b.Leaves[2*i].Cid(), Size: 8})
 	}
 	announced := 0
 	for _, f := range b.feed(held) {
@@ -150,15 +153,14 @@ func TestScatteredLeavesAreAnnouncedInParts(t *testing.T) {
 
 // A grown window holds more tiny leaves than a peer queues. Each one beyond would be refused and requested again.
 func TestRequestsFitThePeersQueue(t *testing.T) {
-	b, sent := newBigDAG(t, -1, func(s *sim) swarm.Event { return swarm.Fetch{ID: 1, Root: s.root} })
+	b, sent := newBigDAG(t, -1, func(s *sim) any { return fetch.DAG{Session: 1, Root: s.root} })
 	channel := sent[0].(frame.Open).Channel
 	b.feed(says(frame.Allow{Size: 16 << 20}, frame.Have{Channel: channel, Ranges: span(0, len(b.Leaves))}))
 	most := 0
 	for i, l := range b.Leaves[:20_000] {
 		now := b.Now().Add(50*time.Millisecond + time.Duration(i)*10*time.Microsecond)
 		b.m.Step(now, swarm.Leaf{Peer: "p", Channel: channel, Number: i, Block: l})
-		x, _ := b.m.Info(1)
-		most = max(most, x.Asks[0].Leaves)
+		most = max(most, b.m.Downloads.Progress(1).Sources[0].Asked)
 	}
 	if most != frame.RequestedMax {
 		t.Errorf("up to %d leaves are requested, want %d", most, frame.RequestedMax)
@@ -170,13 +172,13 @@ func TestRequestsFitThePeersQueue(t *testing.T) {
 func TestSmallLeavesAreRequestedInBatches(t *testing.T) {
 	const leaves, framesMax = 40_000, 40_000 / 20
 	for _, allowance := range []int{16 << 20, 256 << 10} {
-		b, sent := newBigDAG(t, -1, func(s *sim) swarm.Event { return swarm.Fetch{ID: 1, Root: s.root} })
+		b, sent := newBigDAG(t, -1, func(s *sim) any { return fetch.DAG{Session: 1, Root: s.root} })
 		channel := sent[0].(frame.Open).Channel
 		b.feed(says(frame.Allow{Size: allowance}, frame.Have{Channel: channel, Ranges: span(0, len(b.Leaves))}))
 		frames := 0
 		for i, l := range b.Leaves[:leaves] {
 			now := b.Now().Add(50*time.Millisecond + time.Duration(i)*10*time.Microsecond)
-			for _, e := range []swarm.Event{swarm.Leaf{Peer: "p", Channel: channel, Number: i, Block: l}, swarm.Sent{Peer: "p"}} {
+			for _, e := range []any{swarm.Leaf{Peer: "p", Channel: channel, Number: i, Block: l}, swarm.Sent{Peer: "p"}} {
 				for _, a := range b.m.Step(now, e) {
 					if s, ok := a.(swarm.Send); ok {
 						frames += len(s.Frames)

@@ -10,7 +10,10 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
 	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
@@ -53,9 +56,9 @@ func (s *sim) flashCrowd(n, degree int, up float64) crowd {
 	}
 	began := s.Now()
 	for _, o := range all {
-		e := swarm.Fetch{ID: 1, Root: s.root}
+		e := fetch.DAG{Session: 1, Root: s.root}
 		if o.reads {
-			e.Order = swarm.Forward
+			e.Order = fetch.Forward
 		}
 		s.After(time.Duration(s.Rand.IntN(10))*ms, func() { o.Step(e) })
 	}
@@ -143,12 +146,12 @@ func TestPartners(t *testing.T) {
 	const peers, machines = 100, 8
 	chosen := make(map[peer.ID]int)
 	for seed := range uint64(machines) {
-		m, now, few := swarm.New(swarm.Options{Seed: seed}), time.Unix(0, 0), 0
+		m, now, few := engine.New(engine.Options{Seed: seed}), time.Unix(0, 0), 0
 		for i := range peers {
-			m.Step(now, swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: 50 * ms})
+			m.Step(now, engine.Peer{Swarm: true, ID: peer.ID(fmt.Sprint(i)), RTT: 50 * ms})
 		}
-		m.Step(now, swarm.Fetch{ID: 1, Root: cidOf(0)})
-		for _, a := range sends(m, now, swarm.Loaded{Key: swarm.Key{Root: cidOf(0)}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(1)}, Sizes: []int{-1}, Nodes: 1}}) {
+		m.Step(now, fetch.DAG{Session: 1, Root: cidOf(0)})
+		for _, a := range sends(m, now, swarm.Loaded{Key: skeleton.Key{Root: cidOf(0)}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(1)}, Sizes: []int{-1}, Nodes: 1}}) {
 			chosen[a.Peer]++
 			few++
 		}
@@ -186,7 +189,7 @@ func TestRiders(t *testing.T) {
 		}
 		began := s.Now()
 		for _, o := range s.nodes[1:] {
-			o.Step(swarm.Fetch{ID: 1, Root: s.root})
+			o.Step(fetch.DAG{Session: 1, Root: s.root})
 		}
 		if !s.Run(time.Hour, func() bool { return !slices.ContainsFunc(givers, func(o *node) bool { return o.done.IsZero() }) }) {
 			t.Fatal("not all are done who give")
@@ -220,7 +223,7 @@ func TestSpreaders(t *testing.T) {
 		s.connect(b, c)
 		began := s.Now()
 		for _, n := range []*node{b, c} {
-			n.Step(swarm.Fetch{ID: 1, Root: s.root})
+			n.Step(fetch.DAG{Session: 1, Root: s.root})
 		}
 		if !s.Run(time.Minute, func() bool { return !b.done.IsZero() && !c.done.IsZero() }) {
 			t.Fatal("not all are done")
@@ -239,8 +242,8 @@ func TestSparse(t *testing.T) {
 	a, b, c := s.node(50*ms, 10*mbit).fillUp(), s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)
 	s.connect(a, b)
 	s.connect(b, c)
-	b.Step(swarm.Fetch{ID: 1, Root: s.root})
-	c.Step(swarm.Fetch{ID: 1, Root: s.root})
+	b.Step(fetch.DAG{Session: 1, Root: s.root})
+	c.Step(fetch.DAG{Session: 1, Root: s.root})
 	if !s.Run(time.Minute, func() bool { return !b.done.IsZero() && !c.done.IsZero() }) {
 		t.Fatalf("got %d, %d", b.got, c.got)
 	}
@@ -273,7 +276,7 @@ func TestChurn(t *testing.T) {
 		for i, n := range nodes {
 			s.connect(origin, n)
 			s.connect(n, nodes[s.Rand.IntN(len(nodes))])
-			s.After(time.Duration(s.Rand.IntN(3000))*ms, func() { n.Step(swarm.Fetch{ID: uint64(i), Root: s.root}) })
+			s.After(time.Duration(s.Rand.IntN(3000))*ms, func() { n.Step(fetch.DAG{Session: uint64(i), Root: s.root}) })
 		}
 		for range 60 {
 			s.After(time.Duration(s.Rand.IntN(20_000))*ms, cut)
@@ -315,8 +318,8 @@ func TestReadersAwaitTheSeed(t *testing.T) {
 	s.CheckEvery = 0
 	s.flashCrowd(16, 6, 10*mbit)
 	for _, n := range s.nodes {
-		if !n.lacked.IsZero() {
-			t.Errorf("%s asked by name %v before it was done", n.ID, n.done.Sub(n.lacked))
+		if !n.askedByCID.IsZero() {
+			t.Errorf("%s asked by name %v before it was done", n.ID, n.done.Sub(n.askedByCID))
 		}
 	}
 }

@@ -1,30 +1,23 @@
 package swarm
 
 import (
-	"cmp"
-	"maps"
 	"slices"
+	"time"
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/internal/exchange/alarm"
+	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/leafset"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/exchange/upload"
-)
-
-// Limits on DAGs.
-const (
-	// dagsMax is how many DAGs without a local fetch are remembered, and idleLeavesMax how many leaves and nodes
-	// they have in all.
-	dagsMax       = 64
-	idleLeavesMax = 1 << 19
-	// channelsMax is how many channels a peer may have open; those beyond are turned away.
-	channelsMax = 256
 )
 
 // dag is a DAG that is fetched, served, or both.
 type dag struct {
-	key   Key
+	key   skeleton.Key
 	state dagState
 	load  load
 
@@ -32,52 +25,55 @@ type dag struct {
 	number    map[cid.Cid]int
 	numbering numbering
 	nodes     int
-	inner     []cid.Cid // the nodes
-	have      leaves    // in the store
+	inner     []cid.Cid   // the nodes
+	have      leafset.Set // in the store
 	stock     upload.Stock
 
 	links     []*link          // oldest first
 	receivers []*receiverState // oldest first
-	fetch     *fetch           // nil if the DAG is only served
-	dirty     bool             // in Machine.dirtyDAGs
-	retry     alarm.Alarm
-	seq       uint64 // of its last use
-	turn      uint64 // Machine.turns at its last request
+	download  *fetch.Download  // nil if the DAG is only served
+	dropped   map[int]bool     // leaves of the download that the store has refused
+	seq       uint64           // of its last Open or download
+	usedAt    time.Time        // the same, or of its last reply
 }
 
 // load is the state of a DAG's current or last Load.
 type load struct {
-	missing   cid.Cid // the node at which the last one stopped
-	unblocked bool    // that node has been stored since
-	begun     bool    // see Loaded.Begun
-	pushed    []int   // leaves that arrived during it
-	late      []Sized // blocks that were stored during it
+	missing   cid.Cid         // the node at which the last one stopped
+	unblocked bool            // that node has been stored since
+	begun     bool            // see Loaded.Begun
+	pushed    []int           // leaves that arrived during it
+	late      []machine.Sized // blocks that were stored during it
 }
 
 type dagState uint8
 
 const (
 	dagAsked   dagState = iota // a peer is asked for its nodes
+	dagWaiting                 // for the end of other Loads
 	dagLoading                 // the store is asked which of its blocks it has
 	dagKnown
 )
 
 // dag returns the DAG with the key, a new one if need be.
-func (m *Machine) dag(key Key) *dag {
+func (m *Machine) dag(key skeleton.Key) *dag {
 	d := m.dags[key]
 	if d == nil {
 		d = &dag{key: key}
-		d.retry.Fire = func() { m.seek(d) }
 		m.dags[key] = d
+		m.dagOrder = append(m.dagOrder, d)
 	}
-	d.seq = m.nextSeq()
+	d.seq, d.usedAt = m.nextSeq(), m.Now
 	return d
 }
 
 // becomeLoading asks the store which blocks of the DAG it has.
 func (m *Machine) becomeLoading(d *dag, leaves []cid.Cid) {
 	d.state = dagLoading
-	m.do(Load{Key: d.key, Leaves: leaves, Nodes: d.nodes})
+	if d.download != nil {
+		d.download.Loading()
+	}
+	m.Do(Load{Key: d.key, Leaves: leaves, Nodes: d.nodes})
 }
 
 func (m *Machine) loaded(e Loaded) {
@@ -88,53 +84,42 @@ func (m *Machine) loaded(e Loaded) {
 	if e.Err != nil {
 		d.load.begun = e.Begun
 		m.becomeAsked(d, e.Missing)
-		return
+	} else {
+		m.becomeKnown(d, e.Index)
 	}
-	m.becomeKnown(d, e.Index)
 	m.prune()
+	m.startLoads()
 }
 
 // becomeAsked turns to the peers, because the store lacks a node of the DAG.
 func (m *Machine) becomeAsked(d *dag, missing cid.Cid) {
-	d.load.unblocked = slices.ContainsFunc(d.load.late, func(b Sized) bool { return b.Cid.Equals(missing) })
+	d.load.unblocked = slices.ContainsFunc(d.load.late, func(b machine.Sized) bool { return b.Cid.Equals(missing) })
 	d.state = dagAsked
 	d.load.late, d.load.missing = nil, missing
 	for _, l := range slices.Clone(d.links) {
 		switch {
 		case l.theirs.state == channelClosed:
-		case d.key.masked:
+		case d.key.IsMasked():
 			m.refuse(l, l.theirs.cause)
-		case d.fetch == nil:
+		case d.download == nil:
 			m.endTheirs(l, frame.EndUnknown)
 		case l.theirs.state == channelOpening && !m.refuseIfForbidden(l):
 			m.becomeDeferred(l)
 		}
 	}
-	if d.fetch != nil && d.fetch.verdict == verdictReloading {
-		m.becomeSettled(d.fetch, verdictUnknown)
-	}
-	m.seek(d)
-	m.prune()
+	d.reportLack()
 }
 
-// reload asks the store again once the missing node has arrived by CID, if swarm peers are waiting and none of them
-// is sending the nodes.
-func (m *Machine) reload(d *dag) {
-	waits := func(l *link) bool {
-		return !l.r.bitswap && (l.theirs.isPending() || l.mine.state == channelOpen)
-	}
-	if d.load.unblocked && d.state == dagAsked && d.fetch != nil && slices.ContainsFunc(d.links, waits) && !slices.ContainsFunc(d.links, (*link).owesNodes) {
-		d.load.unblocked = false
-		if d.fetch.verdict == verdictUnknown {
-			d.fetch.verdict = verdictReloading
-		}
-		m.becomeLoading(d, nil)
+// reportLack tells the download that the DAG is still Asked, so that it looks again for a way to the nodes.
+func (d *dag) reportLack() {
+	if d.download != nil {
+		d.download.LacksNodes(d.load.begun)
 	}
 }
 
 // markStored records a leaf that the store has.
 func (d *dag) markStored(i, size int) {
-	d.have.add(i)
+	d.have.Add(i)
 	d.stock.Put(i, size)
 }
 
@@ -150,7 +135,7 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 	// Number the leaves and record the stored ones, including those that were stored while the Load ran.
 	d.number = make(map[cid.Cid]int, n)
 	d.numbering = numberingOf(x.Leaves)
-	d.stock, d.have = upload.NewStock(n), newLeaves(n)
+	d.stock, d.have = upload.NewStock(n), leafset.New(n)
 	for i, c := range x.Leaves {
 		d.number[c] = i
 		if x.Sizes[i] >= 0 {
@@ -163,94 +148,111 @@ func (m *Machine) becomeKnown(d *dag, x Index) {
 		}
 	}
 	d.load.late = nil
-	if d.fetch != nil {
-		d.fetch.begin(d)
+	if d.download != nil {
+		here := slices.Clone(d.have)
+		for _, i := range d.load.pushed {
+			here.Add(i)
+		}
+		d.download.Know(d.leaves, d.number, here)
+	}
+	d.load.pushed = nil
+	for _, l := range d.links {
+		l.has = leafset.New(n)
 	}
 
 	// Apply the peers' early announcements, and answer their Opens. Only now can the permission for every node be
 	// checked. A refusal may remove its link, hence the copy.
 	for _, l := range slices.Clone(d.links) {
-		l.has, l.hasSome = newLeaves(n), newLeaves(n)
-		m.addLeaves(l, l.early)
+		if l.mine.state != channelClosed {
+			l.addLeaves(l.early)
+		}
 		l.early = nil
+		l.reportPushed()
 		if l.theirs.isPending() && !m.refuseIfForbidden(l) {
 			m.admit(l)
 		}
 	}
-
-	if d.fetch != nil {
-		for _, l := range d.links {
-			if l.mine.nodes == nodesDeferred { // it need not send them any more
-				m.closeMine(l)
-			}
-			m.expectPushed(l)
-		}
-	}
-
-	m.seek(d)
 }
 
 // Leaves returns the leaves of a DAG by number, or nil if they are not known. The caller must not
 // modify them.
-func (m *Machine) Leaves(key Key) []cid.Cid {
+func (m *Machine) Leaves(key skeleton.Key) []cid.Cid {
 	if d := m.dags[key]; d != nil {
 		return d.leaves
 	}
 	return nil
 }
 
-// Number returns the number of a leaf within a DAG.
-func (m *Machine) Number(key Key, leaf cid.Cid) (int, bool) {
-	if d := m.dags[key]; d != nil {
-		i, ok := d.number[leaf]
-		return i, ok
-	}
-	return 0, false
-}
-
 // Shared finds a stored leaf in a DAG that is being exchanged with swarm peers.
 func (m *Machine) Shared(c cid.Cid) (leaf upload.Leaf, ok bool) {
 	var best *dag
 	for _, d := range m.dags {
-		if i, is := d.number[c]; is && d.have.has(i) && (best == nil || d.seq < best.seq) && d.isShared() {
+		if i, is := d.number[c]; is && d.have.Has(i) && (best == nil || d.seq < best.seq) && d.isShared() {
 			best, leaf = d, upload.Leaf{Stock: &d.stock, Number: i}
 		}
 	}
 	return leaf, best != nil
 }
 
-// Needs reports whether a leaf is still to be fetched.
-func (m *Machine) Needs(key Key, leaf int) bool {
-	d := m.dags[key]
-	return d != nil && d.state == dagKnown && d.fetch != nil && d.fetch.need.has(leaf)
+// isShared reports whether the DAG is exchanged with a peer.
+func (d *dag) isShared() bool {
+	return slices.ContainsFunc(d.links, func(l *link) bool { return l.mine.state == channelOpen || l.theirs.state == channelOpen })
 }
 
-// held records newly stored blocks and announces them.
-func (m *Machine) held(blocks []Sized) {
-	for _, d := range m.inOrder() {
-		if d.state == dagLoading {
+// Held records newly stored blocks and announces them.
+func (m *Machine) Held(blocks []machine.Sized) {
+	for _, d := range m.dagOrder {
+		switch d.state {
+		case dagLoading:
 			d.load.late = append(d.load.late, blocks...)
+		case dagAsked:
+			if slices.ContainsFunc(blocks, func(b machine.Sized) bool { return b.Cid.Equals(d.load.missing) }) {
+				d.load.unblocked = true
+				d.reportLack()
+			}
+		case dagKnown:
+			m.heldLeaves(d, blocks)
 		}
-		if d.state == dagAsked && slices.ContainsFunc(blocks, func(b Sized) bool { return b.Cid.Equals(d.load.missing) }) {
-			d.load.unblocked = true
-			m.reload(d)
-		}
-		if d.state != dagKnown {
+	}
+}
+
+func (m *Machine) heldLeaves(d *dag, blocks []machine.Sized) {
+	var fresh []int
+	for _, b := range blocks {
+		i, isLeaf := d.number[b.Cid]
+		if !isLeaf || d.have.Has(i) {
 			continue
 		}
-		var fresh []int
-		for _, b := range blocks {
-			if i, ok := d.number[b.Cid]; ok && !d.have.has(i) {
-				d.markStored(i, b.Size)
-				fresh = append(fresh, i)
-				m.markFetched(d, i)
-				m.closeTail(d, i)
-			}
+		d.markStored(i, b.Size)
+		fresh = append(fresh, i)
+		if d.download != nil {
+			d.download.Stored(i)
 		}
-		if len(fresh) > 0 {
-			m.announce(d, fresh)
-			m.touch(d)
-			m.uploads.Restocked()
+	}
+
+	if len(fresh) > 0 {
+		m.announce(d, fresh)
+		m.uploads.Restocked()
+	}
+}
+
+// Dropped takes blocks that were delivered, and that the store has refused. It acknowledges the leaves to the peers that
+// have them, since a sender counts a reply against its uplink until then. But it does not say that they are here: a seed
+// would tell its user that it may leave.
+func (m *Machine) Dropped(cids []cid.Cid) {
+	for _, d := range m.dagOrder {
+		for _, c := range cids {
+			i, isLeaf := d.number[c]
+			if !isLeaf || d.download == nil {
+				continue
+			}
+			d.dropped[i] = true
+			d.download.Refused(i)
+			for _, l := range d.links {
+				if l.mine.state == channelOpen && l.has.Has(i) {
+					m.acknowledgeTail(l, i, block.SizeMax)
+				}
+			}
 		}
 	}
 }
@@ -287,36 +289,4 @@ func (m *Machine) acknowledge(l *link, list []frame.Range) {
 			m.send(l.r, frame.Got{Channel: l.mine.number, Ranges: part})
 		}
 	}
-}
-
-// inOrder lists the DAGs, least recently used first.
-func (m *Machine) inOrder() []*dag {
-	all := slices.AppendSeq(make([]*dag, 0, len(m.dags)), maps.Values(m.dags))
-	slices.SortFunc(all, func(a, b *dag) int { return cmp.Compare(a.seq, b.seq) })
-	return all
-}
-
-// prune forgets DAGs that are not being fetched: those that are unknown, and the least recently
-// used beyond the limits.
-func (m *Machine) prune() {
-	idle, sum := 0, 0
-	for _, d := range slices.Backward(m.inOrder()) {
-		if d.fetch != nil || d.state == dagLoading {
-			continue
-		}
-		idle++
-		sum += len(d.leaves) + len(d.inner)
-		if d.state != dagKnown || idle > dagsMax || sum > idleLeavesMax {
-			m.forget(d)
-		}
-	}
-}
-
-func (m *Machine) forget(d *dag) {
-	for _, l := range slices.Clone(d.links) {
-		m.endTheirs(l, frame.EndBusy)
-		m.unlink(l)
-	}
-	m.alarms.Stop(&d.retry)
-	delete(m.dags, d.key)
 }

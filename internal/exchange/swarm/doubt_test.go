@@ -7,8 +7,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/exchange/flow"
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
 
@@ -16,12 +18,10 @@ import (
 // become the time within which the next peer has to deliver.
 func TestNoDoubtUnderLimit(t *testing.T) {
 	const limit, size = 62_500, 1 << 20
-	var appetite flow.Appetite
-	appetite.Set(limit)
-	m, now, root := swarm.New(swarm.Options{Appetite: &appetite}), time.Unix(0, 0), cidOf(9)
+	m, now, root := engine.New(engine.Options{}), time.Unix(0, 0), cidOf(9)
 	channels, asked := map[peer.ID]uint32{}, map[peer.ID]bool{}
-	var step func(swarm.Event)
-	step = func(e swarm.Event) {
+	var step func(any)
+	step = func(e any) {
 		var sent []peer.ID
 		for _, a := range m.Step(now, e) {
 			s, ok := a.(swarm.Send)
@@ -54,7 +54,7 @@ func TestNoDoubtUnderLimit(t *testing.T) {
 		for range span / (100 * ms) {
 			now = now.Add(100 * ms)
 			step(swarm.Receiving{Peer: p, Size: rate / 10})
-			step(swarm.Wake{})
+			step(engine.Wake{})
 		}
 	}
 	var leaves []block.Block
@@ -66,10 +66,11 @@ func TestNoDoubtUnderLimit(t *testing.T) {
 		}
 		leaves, index.Leaves, index.Sizes = append(leaves, b), append(index.Leaves, b.Cid()), append(index.Sizes, -1)
 	}
-	step(swarm.PeerUp{Peer: "proven", RTT: 50 * ms})
-	step(swarm.PeerUp{Peer: "new", RTT: 50 * ms})
-	step(swarm.Fetch{ID: 1, Root: root})
-	step(swarm.Loaded{Key: swarm.Key{Root: root}, Index: index})
+	step(engine.Limits{Down: limit})
+	step(engine.Peer{Swarm: true, ID: "proven", RTT: 50 * ms})
+	step(engine.Peer{Swarm: true, ID: "new", RTT: 50 * ms})
+	step(fetch.DAG{Session: 1, Root: root})
+	step(swarm.Loaded{Key: skeleton.Key{Root: root}, Index: index})
 	offer("proven", frame.Range{First: 0, Count: 2})
 	offer("new")
 	for i, span := range []time.Duration{33 * time.Second, 300 * ms} {

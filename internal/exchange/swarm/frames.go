@@ -1,29 +1,26 @@
 package swarm
 
 import (
-	"slices"
-
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
-	"github.com/p2pnode/p2pnode/internal/exchange/source"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
 // frames handles frames from a peer's control stream.
 func (m *Machine) frames(r *remote, e Frames) {
-	r.src.Heard(m.now)
-	m.watch(r)
+	r.source.Heard()
 	for _, f := range e.Frames {
 		if r.outbox.isFlooded() && demandsAnswer(f) {
 			continue
 		}
 		if !m.frame(r, f) {
-			m.do(Report{Peer: r.id, Fault: fault.ExchangeFrame})
+			m.report(r, fault.ExchangeFrame)
 		}
 	}
-	m.watch(r)
 }
+
+func (m *Machine) report(r *remote, k fault.Kind) { m.Do(machine.Report{Peer: r.id, Fault: k}) }
 
 // demandsAnswer reports whether each repetition of a frame adds to the outbox.
 func demandsAnswer(f frame.Frame) bool {
@@ -64,7 +61,7 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 			m.forgetTheirs(l)
 		}
 	case frame.Have:
-		m.reopenIfInvited(r, f.Channel)
+		m.handleInvitation(r, f.Channel)
 		return r.onMine(f.Channel, func(l *link) bool { return m.handleHave(l, f.Ranges) })
 	case frame.HaveTail:
 		return r.onMine(f.Channel, func(l *link) bool { m.handleHaveTail(l, f); return true })
@@ -77,10 +74,10 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 	case frame.Pong:
 		m.handlePong(r, f)
 	case frame.Idle:
-		m.liftBars(r)
+		r.source.Idle()
 	case frame.Allow:
 		r.allowance = f.Size
-		m.touchLinks(r)
+		r.source.LimitsChanged()
 	default:
 		return false
 	}
@@ -95,118 +92,6 @@ func (r *remote) onTheirs(number uint32, do func(*link) bool) bool {
 func (r *remote) onMine(number uint32, do func(*link) bool) bool {
 	l := r.byMine(number)
 	return l == nil || do(l)
-}
-
-// handleHave records the leaves that the peer announces on our channel. It returns false if the frame is invalid.
-func (m *Machine) handleHave(l *link, list []frame.Range) bool {
-	// A first empty Have means "I do not know the leaves yet", a second "I have none".
-	if len(list) == 0 && l.mine.peer == peerUnheard {
-		l.mine.peer = peerSeeks
-	} else {
-		l.mine.peer = peerKnows
-	}
-	m.becomeOpen(l)
-	if l.d.state == dagKnown {
-		m.seekLeaves(l.d) // now that it is shared, bitswap peers qualify
-		m.announced(l, list)
-		return true
-	}
-	if l.mine.nodes != nodesUnasked && len(list) == 0 && l.d.state == dagAsked {
-		l.mine.nodes = nodesDeferred
-		m.seek(l.d)
-	}
-	if len(l.early)+len(list) > frame.RangesMax {
-		return false
-	}
-	l.early = append(l.early, list...)
-	if l.mine.peer == peerKnows {
-		m.seek(l.d)
-	} else {
-		m.settle(l.d)
-	}
-	return true
-}
-
-// becomeOpen records that the peer has answered our Open.
-func (m *Machine) becomeOpen(l *link) {
-	if l.mine.state == channelOpening {
-		l.mine.state = channelOpen
-		if !l.mine.walking { // the answer to an Open waits for nothing but the store
-			l.r.src.Window.RoundTrip(m.now.Sub(l.mine.activeAt))
-		}
-	}
-}
-
-// handleEnd closes our channel, which the peer has ended, and looks for other peers.
-func (m *Machine) handleEnd(l *link, reason frame.EndReason) {
-	if reason == frame.EndUnknown { // its leaves would count as offered for ever
-		l.mine.refused = l.mine.number
-		l.removeLeaves()
-	}
-	l.mine.becomeClosed()
-	l.mine.reopenAt = m.now.Add(source.Jitter(m.rng, refuseTime))
-	m.takeBackAll(l)
-	d := l.d
-	if reason == frame.EndWrong {
-		l.r.record.faults++
-	}
-	if l.theirs.state == channelClosed {
-		// The link remains only to remember the refusal.
-		l.early = nil
-	}
-	m.seek(d)
-}
-
-// walked notes that the peer goes on sending nodes.
-func (m *Machine) walked(r *remote, e Walked) {
-	if l := r.byMine(e.Channel); l != nil {
-		l.mine.activeAt, l.mine.walking, l.mine.overdue = m.now, true, false
-		l.mine.arriving = 0
-		m.noteSender(l)
-		m.watch(r)
-	}
-}
-
-// indexed takes the leaves of a DAG from a peer that has sent its nodes.
-func (m *Machine) indexed(r *remote, e Indexed) {
-	l := r.byMine(e.Channel)
-	if l == nil || l.mine.nodes == nodesUnasked || l.d.state != dagAsked {
-		return
-	}
-	m.progress(r)
-	if e.Err != nil {
-		m.do(Report{Peer: r.id, Fault: fault.ExchangeNodes})
-		r.record.faults++
-		m.closeMine(l)
-		l.mine.reopenAt = m.now.Add(refuseTime)
-		m.seek(l.d)
-		return
-	}
-	m.becomeOpen(l)
-	d := l.d
-	for _, o := range d.links {
-		if o != l && o.owesNodes() { // it would push the same leaves
-			m.closeMine(o)
-		}
-	}
-	d.leaves, d.inner, d.nodes = e.Leaves, e.Inner, e.Nodes
-	l.mine.pushed = min(e.Pushed, len(e.Leaves))
-	m.becomeLoading(d, e.Leaves)
-}
-
-// expectPushed records asks for the leaves that follow the nodes unrequested.
-func (m *Machine) expectPushed(l *link) {
-	if f := l.d.fetch; l.mine.pushed > 0 { // all of them fit the credit
-		f.leafSize = min(f.leafSize, max(creditSize/l.mine.pushed, source.SizeMin))
-	}
-	slices.SortFunc(l.mine.missed, func(a, b frame.Range) int { return a.First - b.First })
-	for i := range l.mine.pushed {
-		if l.d.fetch.need.has(i) && !l.d.fetch.busy.has(i) && !frame.InRanges(l.mine.missed, i) {
-			m.ask(l, i)
-		}
-	}
-	l.asking = l.asking[:0] // no Request is needed
-	l.mine.pushed = 0
 }
 
 // outbox gathers the frames for a peer's next Send.
@@ -237,35 +122,21 @@ func (o *outbox) isBackedUp() bool { return len(o.frames) >= frame.RangesMax }
 // send puts a frame into the next Send to r.
 func (m *Machine) send(r *remote, f frame.Frame) {
 	r.outbox.add(f)
-	m.outboxes.Touch(&r.outbox.Outbox)
+	m.Outboxes.Touch(&r.outbox.Outbox)
 }
 
 // flush sends the outbox and the pending requests, and reports whether there were any.
 func (m *Machine) flush(r *remote) bool {
 	o := &r.outbox
 	for _, l := range r.links {
-		l.stateNumbering()
-		whole := l.asking[:0]
-		for _, i := range l.asking {
-			if a := l.askFor(i); a != nil && a.pulls {
-				o.add(frame.Pull{Channel: l.mine.number, Number: i, Tail: l.d.tailLen(i)})
-			} else if offset := m.resumeOffset(l, i); offset > 0 {
-				o.add(frame.Resume{Channel: l.mine.number, Number: i, Offset: offset})
-			} else {
-				whole = append(whole, i)
-			}
-		}
-		for part := range slices.Chunk(rangesOf(whole), frame.RangesMax) {
-			o.add(frame.Request{Channel: l.mine.number, Ranges: part})
-		}
-		l.asking = l.asking[:0]
+		l.flushRequests()
 	}
 	if len(o.frames) == 0 {
 		return false
 	}
-	m.do(Send{Peer: r.id, Frames: o.frames})
+	m.Do(Send{Peer: r.id, Frames: o.frames})
 	o.frames, o.size, o.hasPong = nil, 0, false
 	return true
 }
 
-func (m *Machine) sent(r *remote, _ Sent) { m.outboxes.Sent(&r.outbox.Outbox) }
+func (m *Machine) sent(r *remote, _ Sent) { m.Outboxes.Sent(&r.outbox.Outbox) }

@@ -9,21 +9,22 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/internal/exchange/flow"
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
-	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 )
 
-// TestPace: what a limit allows is sent to peers in turn, so that each can pass on what it
+// TestUploadLimit: what a limit allows is sent to peers in turn, so that each can pass on what it
 // has; a peer that is near is not in that turn.
-func TestPace(t *testing.T) {
+func TestUploadLimit(t *testing.T) {
 	const limit, size = mbit, 64 << 10
 	s := newSim(t, 1, 32, size)
 	origin, nigh := s.node(20*ms, 100*mbit).fillUp(), s.node(20*ms, 100*mbit)
-	origin.Pace.Set(limit)
+	origin.Step(engine.Limits{Up: limit})
 	s.connect(origin, nigh)
-	origin.Step(swarm.PeerUp{Peer: nigh.ID, Near: true})
+	origin.Step(engine.Peer{Swarm: true, Bitswap: true, ID: nigh.ID, Near: true})
 	nodes := []*node{origin}
 	for range 8 {
 		n := s.node(20*ms, 100*mbit)
@@ -34,7 +35,7 @@ func TestPace(t *testing.T) {
 	}
 	began := s.Now()
 	for _, n := range append(nodes[1:], nigh) {
-		n.Step(swarm.Fetch{ID: 1, Root: s.root})
+		n.Step(fetch.DAG{Session: 1, Root: s.root})
 	}
 	s.Run(time.Hour, func() bool {
 		return !slices.ContainsFunc(append(nodes[1:], nigh), func(n *node) bool { return n.done.IsZero() })
@@ -53,19 +54,19 @@ func TestPace(t *testing.T) {
 	}
 }
 
-// TestAppetite: of many peers no more is asked for than a limit lets pass soon, or two leaves,
+// TestDownloadLimit: of many peers no more is asked for than a limit lets pass soon, or two leaves,
 // but of those that are near.
-func TestAppetite(t *testing.T) {
+func TestDownloadLimit(t *testing.T) {
 	for _, near := range []bool{false, true} {
 		s := newSim(t, 1, 64, 256<<10)
 		get := s.node(20*ms, 100*mbit)
-		get.Appetite.Set(mbit)
+		get.Step(engine.Limits{Down: mbit})
 		for range 8 {
 			seed := s.node(20*ms, 10*mbit).fillUp()
 			s.connect(seed, get)
-			get.Step(swarm.PeerUp{Peer: seed.ID, Near: near})
+			get.Step(engine.Peer{Swarm: true, Bitswap: true, ID: seed.ID, Near: near})
 		}
-		get.Step(swarm.Fetch{ID: 1, Root: s.root})
+		get.Step(fetch.DAG{Session: 1, Root: s.root})
 		most := 0
 		if !s.Run(time.Hour, func() bool {
 			asked := 0
@@ -86,13 +87,11 @@ func TestAppetite(t *testing.T) {
 // TestLimitIsSlow: what a limit makes slow is not taken back for a peer that has nothing to do.
 func TestLimitIsSlow(t *testing.T) {
 	const limit = 62_500
-	var eager flow.Appetite
-	eager.Set(limit)
-	m, began := swarm.New(swarm.Options{Appetite: &eager}), time.Unix(0, 0)
+	m, began := engine.New(engine.Options{}), time.Unix(0, 0)
 	now, root := began, cidOf(1)
 	channels := map[peer.ID]uint32{}
 	var asked []peer.ID
-	step := func(e swarm.Event) {
+	step := func(e any) {
 		for _, a := range m.Step(now, e) {
 			if s, ok := a.(swarm.Send); ok {
 				for _, f := range s.Frames {
@@ -108,11 +107,12 @@ func TestLimitIsSlow(t *testing.T) {
 			}
 		}
 	}
+	step(engine.Limits{Down: limit})
 	for _, p := range []peer.ID{"a", "b"} {
-		step(swarm.PeerUp{Peer: p, RTT: 50 * ms})
+		step(engine.Peer{Swarm: true, ID: p, RTT: 50 * ms})
 	}
-	step(swarm.Fetch{ID: 1, Root: root})
-	step(swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
+	step(fetch.DAG{Session: 1, Root: root})
+	step(swarm.Loaded{Key: skeleton.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
 	for _, p := range []peer.ID{"a", "b"} {
 		step(swarm.Sent{Peer: p})
 		step(swarm.Frames{Peer: p, Frames: []frame.Frame{frame.Have{Channel: channels[p], Ranges: []frame.Range{{First: 0, Count: 1}}}}})
@@ -125,7 +125,7 @@ func TestLimitIsSlow(t *testing.T) {
 		if now.Sub(began) > 500*ms {
 			step(swarm.Receiving{Peer: asked[0], Size: limit / 10})
 		}
-		step(swarm.Wake{})
+		step(engine.Wake{})
 	}
 	if len(asked) != 1 {
 		t.Errorf("asked %v", asked)
@@ -135,7 +135,7 @@ func TestLimitIsSlow(t *testing.T) {
 // TestSmallAtOnce: however many wait for a large file, and take nothing of it, a small one is
 // sent in answer to the Open.
 func TestSmallAtOnce(t *testing.T) {
-	m, now := swarm.New(swarm.Options{Uploads: upload.New(upload.Options{WritingSizeMax: 64 << 20})}), time.Unix(0, 0)
+	m, now := engine.New(engine.Options{WritingSizeMax: 64 << 20}), time.Unix(0, 0)
 	index := func(first, n, size int) (i swarm.Index) {
 		for k := range n {
 			i.Leaves, i.Sizes = append(i.Leaves, cidOf(first+k)), append(i.Sizes, size)
@@ -146,8 +146,8 @@ func TestSmallAtOnce(t *testing.T) {
 	large, small := cidOf(1000), cidOf(1001)
 	var nodes []swarm.ServeNodes
 	var leaves []swarm.Serve
-	var step func(swarm.Event)
-	step = func(e swarm.Event) {
+	var step func(any)
+	step = func(e any) {
 		for _, a := range slices.Clone(m.Step(now, e)) {
 			switch a := a.(type) {
 			case swarm.ServeNodes:
@@ -159,20 +159,20 @@ func TestSmallAtOnce(t *testing.T) {
 		}
 	}
 	open := func(p peer.ID, root cid.Cid) {
-		step(swarm.PeerUp{Peer: p, RTT: 50 * ms})
+		step(engine.Peer{Swarm: true, ID: p, RTT: 50 * ms})
 		step(swarm.Frames{Peer: p, Frames: []frame.Frame{frame.Open{Channel: 1, Root: root, Nodes: true, Credit: 1 << 20}}})
 	}
 	for k := range 50 {
 		p := peer.ID(fmt.Sprint("large", k))
 		open(p, large)
 		if k == 0 {
-			step(swarm.Loaded{Key: swarm.Key{Root: large}, Index: index(0, 100, 256<<10)})
+			step(swarm.Loaded{Key: skeleton.Key{Root: large}, Index: index(0, 100, 256<<10)})
 		}
 		step(swarm.Frames{Peer: p, Frames: []frame.Frame{frame.Request{Channel: 1, Ranges: []frame.Range{{First: 0, Count: 64}}}}})
 	}
 	for range 10 { // those who may ask, ask
 		now = now.Add(100 * ms)
-		step(swarm.Wake{})
+		step(engine.Wake{})
 		for k := range 50 {
 			step(swarm.Frames{Peer: peer.ID(fmt.Sprint("large", k)), Frames: []frame.Frame{frame.Request{Channel: 1, Ranges: []frame.Range{{First: 0, Count: 64}}}}})
 		}
@@ -182,7 +182,7 @@ func TestSmallAtOnce(t *testing.T) {
 	}
 	nodes, leaves = nil, nil
 	open("small", small)
-	step(swarm.Loaded{Key: swarm.Key{Root: small}, Index: index(2000, 3, 10<<10)})
+	step(swarm.Loaded{Key: skeleton.Key{Root: small}, Index: index(2000, 3, 10<<10)})
 	if len(nodes) != 1 || nodes[0].Pushed != 3 {
 		t.Fatalf("of the small one: %+v", nodes)
 	}
@@ -193,15 +193,15 @@ func TestSmallAtOnce(t *testing.T) {
 
 // TestPushedMax: no more leaves are taken for requested than may be, however small they are.
 func TestPushedMax(t *testing.T) {
-	m, now := swarm.New(swarm.Options{}), time.Unix(0, 0)
+	m, now := engine.New(engine.Options{}), time.Unix(0, 0)
 	index := swarm.Index{Nodes: 1}
 	for i := range frame.RequestedMax + 1 {
 		index.Leaves, index.Sizes = append(index.Leaves, cidOf(i+1)), append(index.Sizes, 1)
 	}
-	m.Step(now, swarm.PeerUp{Peer: "a"})
+	m.Step(now, engine.Peer{Swarm: true, ID: "a"})
 	m.Step(now, swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Open{Channel: 1, Root: cidOf(0), Nodes: true, Credit: 1 << 20}}})
 	pushed := -1
-	for _, a := range m.Step(now, swarm.Loaded{Key: swarm.Key{Root: cidOf(0)}, Index: index}) {
+	for _, a := range m.Step(now, swarm.Loaded{Key: skeleton.Key{Root: cidOf(0)}, Index: index}) {
 		if a, is := a.(swarm.ServeNodes); is {
 			pushed = a.Pushed
 		}
@@ -213,8 +213,8 @@ func TestPushedMax(t *testing.T) {
 
 // TestPingFlood: answers do not pile up for a peer that pings and does not read.
 func TestPingFlood(t *testing.T) {
-	m, now := swarm.New(swarm.Options{}), time.Unix(0, 0)
-	m.Step(now, swarm.PeerUp{Peer: "ann"})
+	m, now := engine.New(engine.Options{}), time.Unix(0, 0)
+	m.Step(now, engine.Peer{Swarm: true, ID: "ann"})
 	for range 1000 {
 		m.Step(now, swarm.Frames{Peer: "ann", Frames: []frame.Frame{frame.Ping{}}})
 	}

@@ -29,7 +29,7 @@ func numberingOf(leaves []cid.Cid) numbering {
 
 // stateNumbering queues our numbering ahead of a channel's first request.
 func (l *link) stateNumbering() {
-	if !l.r.bitswap && len(l.asking) > 0 && !l.mine.numbered {
+	if !l.mine.numbered {
 		l.mine.numbered = true
 		l.r.outbox.add(frame.Numbering{Channel: l.mine.number, Sum: l.d.numbering})
 	}

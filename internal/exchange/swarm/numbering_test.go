@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
@@ -50,7 +51,7 @@ func TestFalseNumbersGetNoHonestSeedBanned(t *testing.T) {
 	})
 
 	s.connect(liar, victim)
-	victim.Step(swarm.Fetch{ID: 1, Root: s.root})
+	victim.Step(fetch.DAG{Session: 1, Root: s.root})
 	s.Run(time.Second, nil)
 	s.disconnect(liar, victim)
 	s.connect(seed, victim)

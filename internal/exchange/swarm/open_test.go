@@ -10,8 +10,12 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
 	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
 
@@ -26,14 +30,13 @@ func TestNobodyKnows(t *testing.T) {
 	s.connect(a, mute)
 	s.connect(b, refuses)
 	began := s.Now()
-	a.Step(swarm.Fetch{ID: 1, Root: s.root})
-	b.Step(swarm.Fetch{ID: 1, Root: s.root})
-	s.Run(20*time.Second, func() bool { return !a.settled.IsZero() && !b.settled.IsZero() })
-	if a.settled.IsZero() || b.settled.IsZero() {
-		t.Fatalf("settled %v, %v", a.settled, b.settled)
+	a.fetchRoot()
+	b.fetchRoot()
+	if !s.Run(2*time.Second, b.seeksRoot) {
+		t.Errorf("after %v it is not clear that nobody knows the DAG", s.Now().Sub(began))
 	}
-	if took := b.settled.Sub(began); took > 2*time.Second {
-		t.Errorf("it took %v until it was clear that nobody knows the DAG", took)
+	if !s.Run(18*time.Second, a.seeksRoot) {
+		t.Error("the mute peer is awaited for ever")
 	}
 }
 
@@ -43,31 +46,42 @@ func TestGuesses(t *testing.T) {
 	const peers, guesses = 200, 64
 	s := newSim(t, 1, 8, 1000)
 	get, seed := s.node(50*ms, 10*mbit), s.node(80*ms, 10*mbit).fillUp() // which is the farthest, and so the last
+	get.Search = true
+	get.Start()
 	s.connect(get, seed)
 	for range peers {
 		s.connect(get, s.node(50*ms, 10*mbit))
 	}
 	began := s.Now()
-	get.Step(swarm.Fetch{ID: 1, Root: s.root})
-	s.Run(2*time.Second, func() bool { return !get.settled.IsZero() })
-	if get.settled.IsZero() || get.opens != guesses {
-		t.Fatalf("asked %d after %v, settled: %t", get.opens, s.Now().Sub(began), !get.settled.IsZero())
+	get.Do = func(action any) {
+		if _, isFind := action.(fetch.Find); !isFind {
+			get.watch(action)
+		}
 	}
-	get.Step(swarm.Provider{Peer: seed.ID, Root: s.root})
+	get.fetchRoot()
+	if settled := s.Run(2*time.Second, get.seeksRoot); !settled || get.opens != guesses {
+		t.Fatalf("asked %d after %v, settled: %t", get.opens, s.Now().Sub(began), settled)
+	}
+	s.Run(200*ms, nil) // until the lookup begins
+	get.Step(fetch.Provider{Peer: seed.ID, Cid: s.root})
+	s.Run(0, nil)
+	if get.opens != guesses+1 {
+		t.Errorf("asked %d peers, want the provider too", get.opens)
+	}
 	s.Run(time.Second, func() bool { return !get.done.IsZero() })
-	if get.done.IsZero() || get.opens != guesses+1 {
-		t.Errorf("got %d leaves, asked %d", get.got, get.opens)
+	if get.done.IsZero() {
+		t.Errorf("got %d leaves", get.got)
 	}
 }
 
 // TestSeekersAreFew: of peers who fetch a DAG as well, and do not know it yet, no more are asked
 // because those that had refused may be asked again.
 func TestSeekersAreFew(t *testing.T) {
-	m, now := swarm.New(swarm.Options{}), time.Unix(0, 0)
+	m, now := engine.New(engine.Options{}), time.Unix(0, 0)
 	root := cidOf(0)
 	opened := 0
-	var step func(swarm.Event)
-	step = func(e swarm.Event) {
+	var step func(any)
+	step = func(e any) {
 		for _, a := range slices.Clone(m.Step(now, e)) {
 			s, ok := a.(swarm.Send)
 			if !ok {
@@ -89,14 +103,14 @@ func TestSeekersAreFew(t *testing.T) {
 		}
 	}
 	for i := range 60 {
-		step(swarm.PeerUp{Peer: peer.ID(fmt.Sprintf("p%02d", i)), RTT: 50 * ms})
+		step(engine.Peer{Swarm: true, ID: peer.ID(fmt.Sprintf("p%02d", i)), RTT: 50 * ms})
 	}
-	step(swarm.Fetch{ID: 1, Root: root})
-	step(swarm.Loaded{Key: swarm.Key{Root: root}, Err: errors.New("not here")})
+	step(fetch.DAG{Session: 1, Root: root})
+	step(swarm.Loaded{Key: skeleton.Key{Root: root}, Err: errors.New("not here")})
 	first := opened
 	for end := now.Add(time.Minute); now.Before(end); {
 		now = now.Add(100 * ms)
-		step(swarm.Wake{})
+		step(engine.Wake{})
 	}
 	if again := opened - first; first < 60 || again > 15 {
 		t.Errorf("%d were asked, and %d more in a minute", first, again)
@@ -111,13 +125,12 @@ func TestLastOneGoes(t *testing.T) {
 	mute.Manner = exchangetest.Mute
 	s.connect(get, refuses)
 	s.connect(get, mute)
-	get.Step(swarm.Fetch{ID: 1, Root: s.root})
-	s.Run(500*ms, nil)
-	if !get.settled.IsZero() {
+	get.fetchRoot()
+	if s.Run(500*ms, get.seeksRoot) {
 		t.Fatal("settled before the peer has gone")
 	}
 	s.disconnect(get, mute)
-	if s.Run(time.Second, func() bool { return !get.settled.IsZero() }); get.settled.IsZero() {
+	if !s.Run(time.Second, get.seeksRoot) {
 		t.Error("not settled after the peer has gone")
 	}
 }
@@ -125,17 +138,18 @@ func TestLastOneGoes(t *testing.T) {
 // TestNodesNeverCome: beside a peer that is alive, and of whose nodes none come, another is
 // asked, and the blocks can soon be asked for by name.
 func TestNodesNeverCome(t *testing.T) {
-	m, now := swarm.New(swarm.Options{}), time.Unix(0, 0)
+	m, now := engine.New(engine.Options{}), time.Unix(0, 0)
 	root := cid.NewCidV1(cid.DagProtobuf, []byte("\x12\x20root56789012345678901234567890\x00\x00"))
-	m.Step(now, swarm.PeerUp{Peer: "a", RTT: 50 * ms})
-	m.Step(now, swarm.Fetch{ID: 1, Root: root})
+	m.Step(now, engine.Peer{Swarm: true, ID: "a", RTT: 50 * ms})
+	m.Step(now, fetch.DAG{Session: 1, Root: root})
+	m.Step(now, fetch.Want{Session: 1, Cids: []cid.Cid{root}})
 	asked, opened := map[peer.ID]uint32{}, map[peer.ID]uint32{}
 	var settled time.Time
-	look := func(actions []swarm.Action) {
+	look := func(actions []any) {
+		if m.Downloads.Seeks(root) && settled.IsZero() {
+			settled = now
+		}
 		for _, a := range actions {
-			if _, ok := a.(swarm.Settled); ok && settled.IsZero() {
-				settled = now
-			}
 			if s, ok := a.(swarm.Send); ok {
 				for _, f := range s.Frames {
 					if o, ok := f.(frame.Open); ok {
@@ -148,9 +162,9 @@ func TestNodesNeverCome(t *testing.T) {
 			}
 		}
 	}
-	look(m.Step(now, swarm.Loaded{Key: swarm.Key{Root: root}, Err: errors.New("not here")}))
+	look(m.Step(now, swarm.Loaded{Key: skeleton.Key{Root: root}, Err: errors.New("not here")}))
 	look(m.Step(now, swarm.Sent{Peer: "a"}))
-	look(m.Step(now, swarm.PeerUp{Peer: "b", RTT: 100 * ms}))
+	look(m.Step(now, engine.Peer{Swarm: true, ID: "b", RTT: 100 * ms}))
 	look(m.Step(now, swarm.Frames{Peer: "b", Frames: []frame.Frame{frame.Have{Channel: asked["b"], Ranges: []frame.Range{{First: 0, Count: 1}}}}}))
 	if len(opened) != 1 {
 		t.Fatalf("%d peers were asked for the nodes", len(opened))
@@ -189,15 +203,15 @@ func TestNodesFromMany(t *testing.T) {
 // sourcesOf tells how many peers of eight have been asked for nodes within 1.1 s, each time it is
 // more. If walks is set, the second of them sends some as soon as it is asked.
 func sourcesOf(walks bool) []int {
-	m, now := swarm.New(swarm.Options{}), time.Unix(0, 0)
+	m, now := engine.New(engine.Options{}), time.Unix(0, 0)
 	root := cidOf(0)
 	all := []peer.ID{"a", "b", "c", "d", "e", "f", "g", "h"}
 	for i, p := range all {
-		m.Step(now, swarm.PeerUp{Peer: p, RTT: time.Duration(50+i) * ms})
+		m.Step(now, engine.Peer{Swarm: true, ID: p, RTT: time.Duration(50+i) * ms})
 	}
 	var asked []peer.ID // for the nodes, in order
 	channels := map[peer.ID]uint32{}
-	look := func(e swarm.Event) {
+	look := func(e any) {
 		for _, a := range m.Step(now, e) {
 			if s, ok := a.(swarm.Send); ok {
 				for _, f := range s.Frames {
@@ -211,8 +225,8 @@ func sourcesOf(walks bool) []int {
 			}
 		}
 	}
-	look(swarm.Fetch{ID: 1, Root: root})
-	look(swarm.Loaded{Key: swarm.Key{Root: root}, Err: errors.New("not here")})
+	look(fetch.DAG{Session: 1, Root: root})
+	look(swarm.Loaded{Key: skeleton.Key{Root: root}, Err: errors.New("not here")})
 	for _, p := range all { // all say that they have something
 		look(swarm.Sent{Peer: p})
 		look(swarm.Frames{Peer: p, Frames: []frame.Frame{frame.Have{Channel: channels[p], Ranges: []frame.Range{{First: 0, Count: 1}}}}})
@@ -220,7 +234,7 @@ func sourcesOf(walks bool) []int {
 	counts := []int{len(asked)}
 	for range 22 { // 1.1 s
 		now = now.Add(50 * ms)
-		look(swarm.Wake{})
+		look(engine.Wake{})
 		for _, p := range all {
 			look(swarm.Sent{Peer: p})
 		}
@@ -244,7 +258,7 @@ func TestNodesFromTwo(t *testing.T) {
 	for range 2 {
 		s.connect(get, s.node(50*ms, 10*mbit).fillUp())
 	}
-	get.Step(swarm.Fetch{ID: 1, Root: s.root})
+	get.Step(fetch.DAG{Session: 1, Root: s.root})
 	if !s.Run(time.Minute, func() bool { return !get.done.IsZero() }) {
 		t.Fatalf("%d leaves have come", get.got)
 	}
@@ -257,30 +271,24 @@ func TestNodesFromTwo(t *testing.T) {
 // looking elsewhere.
 func TestMuteNewcomers(t *testing.T) {
 	began := time.Unix(1000, 0)
-	m, now := swarm.New(swarm.Options{}), began
+	m, now := engine.New(engine.Options{}), began
 	root := cidOf(0)
-	m.Step(now, swarm.PeerUp{Peer: "0", RTT: 50 * ms})
-	m.Step(now, swarm.Fetch{ID: 1, Root: root})
-	m.Step(now, swarm.Loaded{Key: swarm.Key{Root: root}, Err: errors.New("not here")})
+	m.Step(now, engine.Peer{Swarm: true, ID: "0", RTT: 50 * ms})
+	m.Step(now, fetch.DAG{Session: 1, Root: root})
+	m.Step(now, swarm.Loaded{Key: skeleton.Key{Root: root}, Err: errors.New("not here")})
+	m.Step(now, fetch.Want{Session: 1, Cids: []cid.Cid{root}})
 	for k := 0; now.Sub(began) < time.Minute; k++ {
-		e := swarm.Event(swarm.Wake{})
+		e := any(engine.Wake{})
 		if k%30 == 7 { // each 3 s
-			e = swarm.PeerUp{Peer: peer.ID(fmt.Sprint(k)), RTT: 50 * ms}
+			e = engine.Peer{Swarm: true, ID: peer.ID(fmt.Sprint(k)), RTT: 50 * ms}
 		}
 		now = now.Add(100 * ms)
-		for _, a := range m.Step(now, e) {
-			switch a := a.(type) {
-			case swarm.Send:
-				m.Step(now, swarm.Sent{Peer: a.Peer})
-			case swarm.Settled:
-				if took := now.Sub(began); took > 11*time.Second {
-					t.Errorf("settled after %v", took)
-				}
-				if c := m.Claim(1, root); c != swarm.Unclaimed {
-					t.Errorf("settled, and the root is claimed: %d", c)
-				}
-				return
+		sends(m, now, e)
+		if m.Downloads.Seeks(root) {
+			if took := now.Sub(began); took > 11*time.Second {
+				t.Errorf("settled after %v", took)
 			}
+			return
 		}
 	}
 	t.Error("not settled after a minute")
@@ -289,27 +297,33 @@ func TestMuteNewcomers(t *testing.T) {
 // TestAliveAndMute: a peer that is alive and never answers an Open is left alone in the end,
 // although nobody else is there.
 func TestAliveAndMute(t *testing.T) {
-	m, began := swarm.New(swarm.Options{}), time.Unix(0, 0)
+	m, began := engine.New(engine.Options{}), time.Unix(0, 0)
 	root := cidOf(0)
-	m.Step(began, swarm.PeerUp{Peer: "a", RTT: 50 * ms})
-	m.Step(began, swarm.Fetch{ID: 1, Root: root})
-	m.Step(began, swarm.Loaded{Key: swarm.Key{Root: root}, Err: errors.New("not here")})
+	m.Step(began, engine.Peer{Swarm: true, ID: "a", RTT: 50 * ms})
+	m.Step(began, fetch.DAG{Session: 1, Root: root})
+	m.Step(began, swarm.Loaded{Key: skeleton.Key{Root: root}, Err: errors.New("not here")})
 	for now := began; now.Sub(began) < 2*time.Minute; now = now.Add(time.Second) {
-		m.Step(now, swarm.Sent{Peer: "a"})
-		m.Step(now, swarm.Wake{})
-		for _, a := range m.Step(now, swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Allow{Size: 1 << 20}}}) {
-			if _, ok := a.(swarm.Report); ok {
-				t.Fatal("what is alive was reported as it spoke")
+		for _, e := range []any{swarm.Sent{Peer: "a"}, engine.Wake{}, swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Allow{Size: 1 << 20}}}} {
+			for _, a := range m.Step(now, e) {
+				if _, ok := a.(machine.Report); ok {
+					t.Fatal("what is alive was reported as it spoke")
+				}
+				if send, ok := a.(swarm.Send); !ok || !isClose(send.Frames[0]) {
+					continue
+				}
+				if took := now.Sub(began); took < time.Minute || took > 62*time.Second {
+					t.Errorf("left alone after %v", took)
+				}
+				return
 			}
-		}
-		if m.Table()[0].Stalled {
-			if took := now.Sub(began); took < time.Minute || took > 62*time.Second {
-				t.Errorf("left alone after %v", took)
-			}
-			return
 		}
 	}
 	t.Error("never left alone")
+}
+
+func isClose(f frame.Frame) bool {
+	_, is := f.(frame.Close)
+	return is
 }
 
 // A peer closes its channel while we still seek the DAG ourselves. Nothing of the channel may remain.
@@ -317,16 +331,16 @@ func TestCloseOfPendingChannel(t *testing.T) {
 	s := newSim(t, 1, 8, 1000)
 	stays, leaves := s.node(50*ms, 10*mbit), s.node(50*ms, 10*mbit)
 	s.connect(stays, leaves)
-	stays.Step(swarm.Fetch{ID: 1, Root: s.root})
-	leaves.Step(swarm.Fetch{ID: 1, Root: s.root})
+	stays.Step(fetch.DAG{Session: 1, Root: s.root})
+	leaves.Step(fetch.DAG{Session: 1, Root: s.root})
 	s.Run(200*ms, nil)
-	leaves.Step(swarm.Leave{ID: 1})
+	leaves.Step(fetch.Close{Session: 1})
 	s.Run(200*ms, nil)
 	s.connect(stays, s.node(50*ms, 10*mbit).fillUp())
 	if !s.Run(time.Minute, func() bool { return !stays.done.IsZero() }) {
 		t.Fatalf("got %d leaves", stays.got)
 	}
-	stays.Step(swarm.Leave{ID: 1})
+	stays.Step(fetch.Close{Session: 1})
 	if err := s.Settle(time.Hour); err != nil {
 		t.Error(err)
 	}

@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -24,12 +25,14 @@ const (
 	// probedMax is how many peers are pinged in turn. Few are enough, and are seen more often
 	// with an empty queue.
 	probedMax = 6
+
+	forever = time.Duration(math.MaxInt64)
 )
 
 // probe is the state of pings to one peer.
 type probe struct {
-	epoch    time.Time     // of our clock, as that peer sees it
-	sentAt   time.Time     // zero if the Ping only tests a silent path
+	epoch    time.Time // of our clock, as that peer sees it
+	sentAt   time.Time
 	awaiting bool          // for ever, if the peer is too old to know Ping
 	least    time.Duration // one-way delay, or forever until it is measured
 }
@@ -48,7 +51,7 @@ func (m *Machine) keepProbing() {
 		period = max(probePeriod, time.Duration(upload.Quantum/8/rate*float64(time.Second)))
 	}
 	if !m.prober.next.IsSet() {
-		m.alarms.Set(&m.prober.next, m.now.Add(period))
+		m.Alarms.Set(&m.prober.next, m.Now.Add(period))
 	}
 }
 
@@ -56,7 +59,7 @@ func (m *Machine) keepProbing() {
 // since a ping also waits behind the blocks of its own connection.
 func (m *Machine) ping() {
 	downloaders := slices.DeleteFunc(slices.Clone(m.order), func(r *remote) bool {
-		return r.channels() == 0 || flow.OnLAN(r.src.Near, r.rtt())
+		return r.channels() == 0 || flow.OnLAN(r.up.Near, r.rtt())
 	})
 	if len(downloaders) < 2 || !slices.ContainsFunc(downloaders, func(r *remote) bool { return r.up.IsReceiving() }) {
 		return
@@ -75,7 +78,7 @@ func (m *Machine) ping() {
 	})
 	for k, r := range downloaders {
 		if k == 0 || r.probe.least == forever {
-			r.probe.awaiting, r.probe.sentAt = true, m.now
+			r.probe.awaiting, r.probe.sentAt = true, m.Now
 			m.send(r, frame.Ping{})
 		}
 	}
@@ -85,7 +88,7 @@ func (m *Machine) ping() {
 func (m *Machine) handlePing(r *remote) {
 	if !r.outbox.hasPong {
 		r.outbox.hasPong = true
-		m.send(r, frame.Pong{Clock: m.now.Sub(r.probe.epoch).Milliseconds()})
+		m.send(r, frame.Pong{Clock: m.Now.Sub(r.probe.epoch).Milliseconds()})
 	}
 }
 
@@ -96,10 +99,6 @@ func (m *Machine) handlePong(r *remote, f frame.Pong) {
 		return
 	}
 	p.awaiting = false
-	if p.sentAt.IsZero() {
-		m.noteReachable(r)
-		return
-	}
 
 	delay := time.Duration(f.Clock)*time.Millisecond - p.sentAt.Sub(p.epoch)
 	p.least = min(p.least, delay)

@@ -6,9 +6,6 @@ import (
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
-	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 )
 
 // TestPongsEngageBrake: a queue that two peers see slows the uplink, and one peer's word does not.
@@ -17,8 +14,6 @@ func TestPongsEngageBrake(t *testing.T) {
 		p := &player{t: t, out: io.Discard, writes: make(map[peer.ID][]uint64)}
 		say := func(verb string, args ...string) { p.command(verb, args) }
 		say("store", "all", "4")
-		uploads := upload.New(upload.Options{})
-		p.Swarm = swarm.New(swarm.Options{Uploads: uploads})
 		say("up", "ann", "bob")
 		say("ann", "open")
 		say("bob", "open")
@@ -32,7 +27,7 @@ func TestPongsEngageBrake(t *testing.T) {
 		say("wait", "500ms") // ann is pinged at 500 ms, bob at 750 ms
 		say("ann", "pong", "700")
 		say("bob", "pong", strconv.Itoa(750+bobSees))
-		if rate := uploads.BrakeRate(); (rate > 0) != want {
+		if rate := p.Uploads.BrakeRate(); (rate > 0) != want {
 			t.Errorf("ann sees a queue of 200 ms and bob of %d: the limit is %.0f bytes/s", bobSees, rate)
 		}
 	}

@@ -11,11 +11,14 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/midstate"
-	"github.com/p2pnode/p2pnode/internal/exchange/flow"
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/tail"
-	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
@@ -34,15 +37,15 @@ func TestRandom(t *testing.T) {
 		}
 		c.After(2*time.Minute, func() {
 			for i := range c.peers {
-				c.n.Step(swarm.PeerDown{Peer: peer.ID(fmt.Sprint(i))})
+				c.n.Step(engine.Peer{ID: peer.ID(fmt.Sprint(i))})
 			}
 			for id := range uint64(chaosFetches) {
-				c.n.Step(swarm.Leave{ID: id})
+				c.n.Step(fetch.Close{Session: id})
 			}
 		})
 		c.Run(time.Hour, nil)
-		if s := c.n.Swarm.Stats(); s.Peers != 0 || s.Fetches != 0 || !c.n.Swarm.Next().IsZero() {
-			t.Errorf("seed %d: %+v are left, and an alarm at %v", seed, s, c.n.Swarm.Next())
+		if s := c.n.Swarm.Stats(); s.Peers != 0 || s.Fetches != 0 || !c.n.Engine.Next().IsZero() {
+			t.Errorf("seed %d: %+v are left, and an alarm at %v", seed, s, c.n.Engine.Next())
 		}
 	}
 }
@@ -56,13 +59,14 @@ const (
 // chaos plays the driver and all peers of one machine.
 type chaos struct {
 	*sim
-	seed  uint64
-	n     *node
-	peers int
-	leaf  block.Block // stands for every leaf: the machine reads only its size
-	roots []cid.Cid
-	names [][]cid.Cid    // the leaves of each DAG
-	dagOf map[uint32]int // by a channel that the machine opened
+	seed   uint64
+	n      *node
+	peers  int
+	leaf   block.Block // stands for every leaf: the machine reads only its size
+	roots  []cid.Cid
+	names  [][]cid.Cid // the leaves of each DAG
+	blocks map[cid.Cid]block.Block
+	dagOf  map[uint32]int // by a channel that the machine opened
 
 	may      func(peer.ID) bool // nil in a run without permissions
 	excluded map[peer.ID]bool
@@ -70,25 +74,24 @@ type chaos struct {
 }
 
 func newChaos(t *testing.T, seed uint64, leaf block.Block) *chaos {
-	c := &chaos{sim: newSim(t, seed, 0, 0), seed: seed, leaf: leaf, dagOf: make(map[uint32]int)}
+	c := &chaos{sim: newSim(t, seed, 0, 0), seed: seed, leaf: leaf, blocks: make(map[cid.Cid]block.Block), dagOf: make(map[uint32]int)}
 	c.CheckEvery = 1
-	pace := new(flow.Pace)
-	o := swarm.Options{Seed: seed, Uploads: upload.New(upload.Options{Pace: pace}), Appetite: new(flow.Appetite)}
-	if c.oneIn(3) {
-		pace.Set(50 << 10 << c.Rand.IntN(5))
-		o.Appetite.Set(200 << 10)
-	}
+	o := engine.Options{Seed: seed}
 	if seed%3 == 2 {
 		c.excluded, c.secret = make(map[peer.ID]bool), make(map[peer.ID]cid.Cid)
 		c.may = func(p peer.ID) bool { return !c.excluded[p] }
 		o.MayServe = c.mayServe
 	}
 	c.n, c.peers = c.node(0, 0), 1+c.Rand.IntN(14)
-	c.n.Swarm, c.n.Do = swarm.New(o), c.do
+	c.n.Engine, c.n.Do = engine.New(o), c.do
+	if c.oneIn(3) {
+		c.n.Step(engine.Limits{Up: 50 << 10 << c.Rand.IntN(5), Down: 200 << 10})
+	}
 	for d := range chaosDAGs {
 		c.roots, c.names = append(c.roots, cidOf(d)), append(c.names, nil)
 		for i := range chaosLeaves {
-			c.names[d] = append(c.names[d], cidOf(chaosDAGs+d*chaosLeaves+i))
+			b := blockOf(chaosDAGs + d*chaosLeaves*3/4 + i) // neighbouring DAGs share leaves
+			c.names[d], c.blocks[b.Cid()] = append(c.names[d], b.Cid()), b
 		}
 	}
 	for i := range c.peers {
@@ -104,7 +107,7 @@ func (c *chaos) delay() time.Duration {
 	return time.Duration(c.Rand.Int64N(int64(8*ms) << c.Rand.IntN(11)))
 }
 
-func (c *chaos) later(e swarm.Event) { c.After(c.delay(), func() { c.n.Step(e) }) }
+func (c *chaos) later(e any) { c.After(c.delay(), func() { c.n.Step(e) }) }
 
 func (c *chaos) say(p peer.ID, f ...frame.Frame) { c.later(swarm.Frames{Peer: p, Frames: f}) }
 
@@ -114,16 +117,16 @@ func (c *chaos) someLeaves() []frame.Range {
 }
 
 func (c *chaos) connect(i int) {
-	c.n.Step(swarm.PeerUp{Peer: peer.ID(fmt.Sprint(i)), RTT: c.delay() / 20, Near: c.oneIn(5), Bitswap: i%5 == 3})
+	c.n.Step(engine.Peer{ID: peer.ID(fmt.Sprint(i)), Swarm: i%5 != 3, Bitswap: i%5 != 1, RTT: c.delay() / 20, Near: c.oneIn(5)})
 }
 
 func (c *chaos) mayServe(p peer.ID, name cid.Cid) bool { return c.secret[p] != name }
 
 func (c *chaos) changePermission() {
-	c.n.Step(swarm.Wake{})
+	c.n.Step(engine.Wake{})
 	p, d := peer.ID(fmt.Sprint(c.Rand.IntN(c.peers))), c.Rand.IntN(chaosDAGs)
 	c.excluded[p], c.secret[p] = c.oneIn(3), []cid.Cid{cid.Undef, c.roots[d], c.names[d][0]}[c.Rand.IntN(3)]
-	c.n.Step(swarm.Reconsider{Peers: []peer.ID{p}[:c.Rand.IntN(2)]})
+	c.n.Step(engine.Reconsider{Peers: []peer.ID{p}[:c.Rand.IntN(2)]})
 }
 
 // disturb does something that the machine did not ask for.
@@ -132,18 +135,24 @@ func (c *chaos) disturb() {
 	p, channel := peer.ID(fmt.Sprint(i)), uint32(1+d)
 	switch c.Rand.IntN(24) {
 	case 0:
-		c.n.Step(swarm.PeerDown{Peer: p})
+		c.n.Step(engine.Peer{ID: p})
 		c.connect(i)
 	case 1, 2:
-		c.n.Step(swarm.Fetch{ID: id, Root: c.roots[d], Order: swarm.Order(c.Rand.IntN(3)), May: []func(peer.ID) bool{c.may, nil}[id/2]})
+		if c.may != nil && id < 2 {
+			c.n.Step(fetch.Restrict{Session: id, May: c.may})
+		}
+		c.n.Step(fetch.DAG{Session: id, Root: c.roots[d], Order: fetch.Order(c.Rand.IntN(3))})
 	case 3:
-		c.n.Step(swarm.Leave{ID: id})
+		c.n.Step(fetch.Close{Session: id})
 	case 4, 5:
-		c.n.Step(swarm.Hurry{ID: id, Cids: c.names[d][c.Rand.IntN(chaosLeaves):], Soon: c.oneIn(3)})
+		c.n.Step(fetch.Want{Session: id, Cids: c.names[d][c.Rand.IntN(chaosLeaves):], Awaited: !c.oneIn(3)})
 	case 6:
-		c.n.Step(swarm.Provider{Peer: p, Root: c.roots[d]})
+		c.n.Step(fetch.Drop{Session: id, Cids: c.names[d][c.Rand.IntN(chaosLeaves):]})
+		if c.oneIn(4) {
+			c.n.Step(fetch.Denied{Key: skeleton.Key{Root: c.roots[d]}})
+		}
 	case 7:
-		c.n.Step(swarm.Held{Blocks: []swarm.Sized{{Cid: c.roots[d], Size: 100}}})
+		c.n.Step(engine.Held{Blocks: []machine.Sized{{Cid: c.roots[d], Size: 100}}})
 	case 8:
 		c.say(p, frame.Allow{Size: c.Rand.IntN(3) << 19})
 	case 9:
@@ -200,11 +209,26 @@ func (c *chaos) do(a any) {
 		}
 		c.later(swarm.Served{Peer: a.Peer, Seq: a.Seq, Size: 1, Failed: c.oneIn(20), Missing: []int{s.Number}[:c.Rand.IntN(20)/19]})
 		c.say(a.Peer, frame.GotTail{Channel: s.Channel, Number: s.Number, Tail: max(c.someTail(), s.Size-s.Offset)})
-	case swarm.Join:
-		c.later(swarm.Joined{Key: a.Key, Number: a.Number, Block: c.leaf})
-		c.later([]swarm.Event{swarm.Held{Blocks: []swarm.Sized{{Cid: a.Cid, Size: len(a.Data)}}}, swarm.Dropped{Cids: []cid.Cid{a.Cid}}}[c.Rand.IntN(5)/4])
-	case swarm.Lack:
-		c.later(swarm.Missing{ID: a.IDs[0], Cid: a.Cids[0]})
+	case fetch.Join:
+		c.later(fetch.Joined{Key: a.Key, Number: a.Number, Block: c.leaf})
+		c.later([]any{engine.Held{Blocks: []machine.Sized{{Cid: a.Cid, Size: len(a.Data)}}}, engine.Dropped{Cids: []cid.Cid{a.Cid}}}[c.Rand.IntN(5)/4])
+	case bitswap.Send:
+		c.later(bitswap.Sent{Peer: a.Peer, Failed: c.oneIn(20)})
+		for _, e := range a.Entries {
+			c.answerWant(a.Peer, e)
+		}
+	}
+}
+
+func (c *chaos) answerWant(p peer.ID, e bitswap.Entry) {
+	switch {
+	case e.Cancel || c.oneIn(5):
+	case c.oneIn(2):
+		c.later(bitswap.Received{Peer: p, DontHaves: []cid.Cid{e.Cid}})
+	case e.Have:
+		c.later(bitswap.Received{Peer: p, Haves: []cid.Cid{e.Cid}})
+	default:
+		c.later(bitswap.Received{Peer: p, Blocks: []block.Block{c.blocks[e.Cid]}})
 	}
 }
 
@@ -254,7 +278,7 @@ func (c *chaos) answer(p peer.ID, f frame.Frame) {
 				c.n.Step(swarm.Receiving{Peer: p, Size: c.Rand.IntN(50 << 10), Head: head})
 				c.After(c.delay(), func() {
 					c.n.Step(swarm.Leaf{Peer: p, Channel: f.Channel, Number: i, Block: c.leaf})
-					c.later(swarm.Held{Blocks: []swarm.Sized{{Cid: c.names[c.dagOf[f.Channel]][i], Size: c.leaf.Size()}}})
+					c.later(engine.Held{Blocks: []machine.Sized{{Cid: c.names[c.dagOf[f.Channel]][i], Size: c.leaf.Size()}}})
 				})
 			})
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/multiformats/go-multihash"
 
-	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
@@ -77,7 +77,7 @@ func (s *sim) besideRiders() float64 {
 	}
 	began := s.Now()
 	for _, o := range s.nodes[1:] {
-		o.Step(swarm.Fetch{ID: 1, Root: s.root})
+		o.Step(fetch.DAG{Session: 1, Root: s.root})
 	}
 	if !s.Run(time.Hour, func() bool { return !slices.ContainsFunc(givers, func(o *node) bool { return o.done.IsZero() }) }) {
 		s.t.Fatal("the crowd did not finish in an hour")

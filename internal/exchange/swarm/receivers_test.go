@@ -8,6 +8,8 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
@@ -17,7 +19,7 @@ func TestReceivers(t *testing.T) {
 	s := newSim(t, 1, 40, 64<<10)
 	seed, get := s.node(50*ms, 10*mbit).fillUp(), s.node(50*ms, 10*mbit)
 	s.connect(seed, get)
-	get.Step(swarm.Fetch{ID: 1, Root: s.root})
+	get.Step(fetch.DAG{Session: 1, Root: s.root})
 	half := func() bool { return get.got >= 20 }
 	if !s.Run(time.Minute, half) {
 		t.Fatalf("got %d", get.got)
@@ -30,12 +32,12 @@ func TestReceivers(t *testing.T) {
 		t.Errorf("half way %d of %d leaves are elsewhere, and %d have arrived", have, of, get.got)
 	}
 	s.Run(time.Minute, func() bool { return !get.done.IsZero() })
-	get.Step(swarm.Leave{ID: 1})
+	get.Step(fetch.Close{Session: 1})
 	s.Run(time.Second, nil)
 	if have, _ := seed.Swarm.Elsewhere(s.root); have != 40 {
 		t.Errorf("%d leaves are elsewhere, and a connected peer has all", have)
 	}
-	seed.Step(swarm.PeerDown{Peer: get.ID})
+	seed.Step(engine.Peer{ID: get.ID})
 	if list = seed.Swarm.Receivers(s.root); len(list) != 1 || list[0].Leaves != 40 {
 		t.Errorf("at the end: %+v", list)
 	}
@@ -64,9 +66,9 @@ func TestLeaveConfirmsLeaves(t *testing.T) {
 	} {
 		var out strings.Builder
 		p := play(t, &out, "store none "+leaves, "up a", "fetch", "a nodes", "a have 0 1", "a leaf 0")
-		p.Swarm.Step(p.s.Now(), p.message("a", "leaf", []string{"1"})) // the store does not answer
+		p.Engine.Step(p.s.Now(), p.message("a", "leaf", []string{"1"})) // the store does not answer
 		out.Reset()
-		p.step(swarm.Leave{ID: 1})
+		p.step(fetch.Close{Session: 1})
 
 		if before, _, _ := strings.Cut(out.String(), "close"); !strings.Contains(before, want) {
 			t.Errorf("want %q before the close:\n%s", want, &out)
@@ -79,21 +81,22 @@ func TestLeavesThatTheStoreRefusesAreNotElsewhere(t *testing.T) {
 	seed, full := s.node(50*ms, 10*mbit).fillUp(), s.node(50*ms, 10*mbit)
 	delivered := 0
 	full.intercept(func(action any) bool {
-		a, ok := action.(swarm.Deliver)
+		a, ok := action.(fetch.Deliver)
+		ok = ok && a.Block.Cid() != s.root
 		if ok {
 			delivered++
-			s.After(0, func() { full.Step(swarm.Dropped{Cids: []cid.Cid{a.Block.Cid()}}) })
+			s.After(0, func() { full.Step(engine.Dropped{Cids: []cid.Cid{a.Block.Cid()}}) })
 		}
 		return !ok
 	})
 	s.connect(seed, full)
-	full.Step(swarm.Fetch{ID: 1, Root: s.root})
+	full.Step(fetch.DAG{Session: 1, Root: s.root})
 	if !s.Run(3*time.Second, func() bool { return delivered == 8 }) {
 		t.Fatalf("%d of 8 leaves have arrived", delivered)
 	}
 
 	s.Run(time.Second, nil)
-	full.Step(swarm.Leave{ID: 1})
+	full.Step(fetch.Close{Session: 1})
 	s.Run(time.Second, nil)
 	if have, _ := seed.Swarm.Elsewhere(s.root); have != 0 {
 		t.Errorf("%d leaves count as elsewhere, want 0", have)

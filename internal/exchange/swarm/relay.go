@@ -5,11 +5,13 @@ import (
 	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/tail"
 	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 )
 
-// This file announces and serves slices, of stored leaves and of the tails that pull.go collects.
+// This file announces and serves slices, of stored leaves and of the tails that our download collects.
 
 // shownTail returns how many bytes at the end of a leaf the peer may have.
 func (m *Machine) shownTail(l *link, i int) int {
@@ -17,7 +19,7 @@ func (m *Machine) shownTail(l *link, i int) int {
 	if l.shows(i) {
 		return d.stock.Size(i)
 	}
-	if d.tailLen(i) == 0 || !d.fetch.permits(l.r.id) || !m.mayServe(l.r, d.leaves[i]) {
+	if d.tailLen(i) == 0 || !d.download.Permits(l.r.source) || !m.mayServe(l.r, d.leaves[i]) {
 		return 0
 	}
 	return d.tailLen(i)
@@ -25,18 +27,18 @@ func (m *Machine) shownTail(l *link, i int) int {
 
 // announceTail tells the peer of our tail of a leaf, if its own is shorter.
 func (m *Machine) announceTail(l *link, i int) {
-	if l.theirs.state != channelOpen || l.has.has(i) || l.tails[i] >= l.d.tailLen(i) {
+	if l.theirs.state != channelOpen || l.has.Has(i) || l.tails[i] >= l.d.tailLen(i) {
 		return
 	}
-	if tail := m.shownTail(l, i); tail > 0 && !l.r.outbox.isBackedUp() {
-		m.send(l.r, frame.HaveTail{Channel: l.theirs.number, Number: i, Tail: tail})
+	if size := m.shownTail(l, i); size > 0 && !l.r.outbox.isBackedUp() {
+		m.send(l.r, frame.HaveTail{Channel: l.theirs.number, Number: i, Tail: size})
 	}
 }
 
 // announceTails tells a new peer of all tails.
 func (m *Machine) announceTails(l *link) {
-	if f := l.d.fetch; f != nil {
-		for _, i := range slices.Sorted(maps.Keys(f.tails)) {
+	if download := l.d.download; download != nil {
+		for _, i := range download.Tails() {
 			m.announceTail(l, i)
 		}
 	}
@@ -50,22 +52,19 @@ func (m *Machine) handleHaveTail(l *link, f frame.HaveTail) {
 		return
 	}
 
-	hasRoom := l.tails[i] > 0 || len(l.tails) < 2*tailsMax
-	if hasRoom && f.Tail > l.tails[i] && !l.has.has(i) && l.isBelieved(i) {
+	hasRoom := l.tails[i] > 0 || len(l.tails) < 2*fetch.TailsMax
+	if hasRoom && f.Tail > l.tails[i] && !l.has.Has(i) {
 		l.tails[i] = f.Tail
-		l.hasSome.add(i)
 		d.stock.Spread(i, f.Tail)
-		if d.fetch.need.has(i) && !d.fetch.busy.has(i) {
-			m.touch(d)
-		}
 	}
+	l.supplier.HasTail(i, f.Tail)
 }
 
 // handleGotTail settles our slices. It also shows that the peer which got the leaf first has passed it on.
 func (m *Machine) handleGotTail(l *link, f frame.GotTail) {
 	m.uploads.AcknowledgeTail(l.queue, f.Number, f.Tail)
-	if f.Tail == block.SizeMax { // see acknowledgeDropped
-		m.uploads.Acknowledge(l.queue, func(i int) bool { return i == f.Number || l.has.has(i) }, l.r.rtt())
+	if f.Tail == block.SizeMax { // see Dropped
+		m.uploads.Acknowledge(l.queue, func(i int) bool { return i == f.Number || l.has.Has(i) }, l.r.rtt())
 	}
 	m.endCancelledPulls(l)
 	for _, o := range l.d.links {
@@ -93,7 +92,7 @@ func (m *Machine) endCancelledPulls(l *link) {
 // handlePull queues a Pull, or answers it with a Miss. It returns false if the frame is invalid.
 func (m *Machine) handlePull(l *link, f frame.Pull) bool {
 	d, i := l.d, f.Number
-	if i >= len(d.leaves) || !d.isProvable(i) {
+	if i >= len(d.leaves) || !tail.IsPossible(d.leaves[i]) {
 		return false
 	}
 	delete(l.theirs.ending, i)
@@ -119,8 +118,8 @@ func (m *Machine) handlePull(l *link, f frame.Pull) bool {
 func (m *Machine) serveSlice(l *link, seq uint64, i int, s upload.Slice) {
 	a := ServeSlice{Peer: l.r.id, Seq: seq, Cid: l.d.leaves[i], End: s.End}
 	a.Slice = frame.Slice{Channel: l.theirs.number, Number: i, Size: s.Size, Offset: s.Offset, More: s.More}
-	if !l.d.have.has(i) {
-		a.Slice.Data, a.Slice.State = l.d.fetch.tails[i].Cut(s.Offset, s.End)
+	if !l.d.have.Has(i) {
+		a.Slice.Data, a.Slice.State = l.d.download.Tail(i).Cut(s.Offset, s.End)
 	}
-	m.do(a)
+	m.Do(a)
 }

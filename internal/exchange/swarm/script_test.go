@@ -11,7 +11,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 	"github.com/p2pnode/p2pnode/internal/exchange/script"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
@@ -76,17 +79,17 @@ func (p *player) command(verb string, args []string) {
 			p.fillUp()
 		}
 	case "limit":
-		p.Pace.Set(int64(p.number(args[0])))
+		p.step(engine.Limits{Up: int64(p.number(args[0]))})
 	case "up":
 		for _, id := range args {
-			p.step(swarm.PeerUp{Peer: peer.ID(id), RTT: 50 * ms})
+			p.step(engine.Peer{Swarm: true, ID: peer.ID(id), RTT: 50 * ms})
 		}
 	case "prefer":
-		p.step(swarm.PeerUp{Peer: peer.ID(args[0]), RTT: 50 * ms, Preferred: true})
+		p.step(engine.Peer{Swarm: true, ID: peer.ID(args[0]), RTT: 50 * ms, Preferred: true})
 	case "down":
-		p.step(swarm.PeerDown{Peer: peer.ID(args[0])})
+		p.step(engine.Peer{ID: peer.ID(args[0])})
 	case "fetch":
-		p.step(swarm.Fetch{ID: 1, Root: p.s.root})
+		p.step(fetch.DAG{Session: 1, Root: p.s.root})
 	case "written":
 		id := peer.ID(args[0])
 		p.step(swarm.Served{Peer: id, Seq: p.writes[id][0]})
@@ -97,9 +100,9 @@ func (p *player) command(verb string, args []string) {
 			p.t.Fatal(err)
 		}
 		end := p.elapsed + d
-		for next := p.Swarm.Next(); !next.IsZero() && next.Sub(p.s.Now()) <= end; next = p.Swarm.Next() {
+		for next := p.Engine.Next(); !next.IsZero() && next.Sub(p.s.Now()) <= end; next = p.Engine.Next() {
 			p.elapsed = next.Sub(p.s.Now())
-			p.step(swarm.Wake{})
+			p.step(engine.Wake{})
 		}
 		p.elapsed = end
 	default:
@@ -114,7 +117,7 @@ func missNames() map[frame.MissReason]string {
 	}
 }
 
-func (p *player) message(from peer.ID, verb string, args []string) swarm.Event {
+func (p *player) message(from peer.ID, verb string, args []string) any {
 	var list []frame.Range
 	n, ours := 0, p.channels[from]
 	for _, word := range args {
@@ -156,9 +159,9 @@ func (p *player) printf(format string, args ...any) {
 	fmt.Fprintf(p.out, "\t%-7v %s\n", p.elapsed.Round(ms), fmt.Sprintf(format, args...))
 }
 
-func (p *player) step(e swarm.Event) {
-	var next []swarm.Event
-	for _, a := range p.Swarm.Step(p.s.Now().Add(p.elapsed), e) {
+func (p *player) step(e any) {
+	var next []any
+	for _, a := range p.Engine.Step(p.s.Now().Add(p.elapsed), e) {
 		switch a := a.(type) {
 		case swarm.Send:
 			for _, f := range a.Frames {
@@ -170,20 +173,19 @@ func (p *player) step(e swarm.Event) {
 		case swarm.Serve:
 			p.printf("to %s: leaves %v", string(a.Peer), a.Numbers)
 			p.writes[a.Peer] = append(p.writes[a.Peer], a.Seq)
-		case swarm.Deliver:
+		case fetch.Deliver:
 			p.printf("deliver")
-			next = append(next, swarm.Held{Blocks: []swarm.Sized{{Cid: a.Block.Cid(), Size: a.Block.Size()}}})
-		case swarm.Lack:
-			p.printf("hand %d to bitswap", len(a.Cids))
-		case swarm.Report:
+			next = append(next, engine.Held{Blocks: []machine.Sized{{Cid: a.Block.Cid(), Size: a.Block.Size()}}})
+		case fetch.Probe: // the peers of a script are alive
+		case machine.Report:
 			p.printf("report %s: %s", string(a.Peer), a.Fault)
-		case swarm.Ban:
-			p.printf("ban %s for %v", string(a.Peer), a.For)
+		case machine.Ban:
+			p.printf("ban %s", string(a.Peer))
 		default:
 			p.printf("%s", typeName(a))
 		}
 	}
-	if err := p.Swarm.Invariants(); err != nil {
+	if err := p.Engine.Invariants(); err != nil {
 		p.t.Fatalf("after %T: %v", e, err)
 	}
 	for _, e := range next {

@@ -25,7 +25,7 @@ type requester struct {
 
 func (q requester) Interested() bool {
 	return slices.ContainsFunc(q.r.links, func(l *link) bool {
-		return l.theirs.state == channelOpen && (l.queue.Len() > 0 || l.has.lacks(l.shown()))
+		return l.theirs.state == channelOpen && (l.queue.Len() > 0 || l.has.Lacks(l.shown()))
 	})
 }
 
@@ -47,6 +47,7 @@ func (q requester) Serve() {
 	if reply == nil {
 		return
 	}
+	l.d.usedAt = m.Now
 	m.keepProbing()
 	for _, o := range l.d.links {
 		if o.queue.EndRedirects() {
@@ -64,7 +65,7 @@ func (q requester) Serve() {
 	for _, i := range a.Numbers {
 		a.Cids = append(a.Cids, l.d.leaves[i])
 	}
-	m.do(a)
+	m.Do(a)
 }
 
 // serveNodes sends the nodes. If the peer is our only one, or the DAG is small, the first leaves
@@ -82,7 +83,7 @@ func (m *Machine) serveNodes(l *link) {
 	}
 	seq := m.nextSeq()
 	r.writes[seq] = write{link: l, channel: l.theirs.number, reply: m.uploads.BeginNodes(l.queue)}
-	m.do(ServeNodes{Peer: r.id, Seq: seq, Channel: l.theirs.number, Key: d.key, From: l.theirs.open.From, Pushed: pushed})
+	m.Do(ServeNodes{Peer: r.id, Seq: seq, Channel: l.theirs.number, Key: d.key, From: l.theirs.open.From, Pushed: pushed})
 }
 
 // handleRequest queues the requested leaves from an offset on, or answers with a Miss. It returns false if the DAG has
@@ -135,12 +136,10 @@ func (m *Machine) miss(l *link, reason frame.MissReason, numbers []int) {
 
 // announced handles the leaves of a Have or a Got, which also acknowledge our replies.
 func (m *Machine) announced(l *link, list []frame.Range) {
-	m.addLeaves(l, list)
-	m.uploads.Acknowledge(l.queue, l.has.has, l.r.rtt())
+	l.addLeaves(list)
+	m.uploads.Acknowledge(l.queue, l.has.Has, l.r.rtt())
 	m.endCancelledPulls(l)
 }
-
-func (m *Machine) noteLoss(r *remote, _ PathLossy) { m.uploads.NoteLoss(r.up) }
 
 func (m *Machine) setPathDepth(r *remote, e PathDepth) { r.up.SetPathDepth(e.Depth) }
 

@@ -7,13 +7,15 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 )
 
 // sharer is a machine that has all leaves of a DAG, and what it does.
 type sharer struct {
-	m       *swarm.Machine
+	m       *engine.Engine
 	now     time.Time
 	n       int
 	replies []swarm.Serve
@@ -23,17 +25,17 @@ const sharedSize = 256 << 10 // of each leaf
 
 // newSharer makes one for n leaves, which "a" has opened a channel for.
 func newSharer(n int) *sharer {
-	s := &sharer{m: swarm.New(swarm.Options{}), now: time.Unix(0, 0), n: n}
+	s := &sharer{m: engine.New(engine.Options{}), now: time.Unix(0, 0), n: n}
 	leaves, sizes := make([]cid.Cid, n), make([]int, n)
 	for i := range leaves {
 		leaves[i], sizes[i] = cidOf(i), sharedSize
 	}
 	s.comes("a")
-	s.step(swarm.Loaded{Key: swarm.Key{Root: cidOf(n)}, Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
+	s.step(swarm.Loaded{Key: skeleton.Key{Root: cidOf(n)}, Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
 	return s
 }
 
-func (s *sharer) step(e swarm.Event) {
+func (s *sharer) step(e any) {
 	for _, a := range slices.Clone(s.m.Step(s.now, e)) {
 		switch a := a.(type) {
 		case swarm.Serve:
@@ -46,7 +48,7 @@ func (s *sharer) step(e swarm.Event) {
 
 // comes has a peer connect, and open a channel.
 func (s *sharer) comes(p peer.ID) {
-	s.step(swarm.PeerUp{Peer: p, RTT: 50 * ms})
+	s.step(engine.Peer{Swarm: true, ID: p, RTT: 50 * ms})
 	s.step(swarm.Frames{Peer: p, Frames: []frame.Frame{frame.Open{Channel: 1, Root: cidOf(s.n), Leaves: s.n}}})
 }
 
@@ -66,7 +68,7 @@ func (s *sharer) arrive() {
 }
 
 // sends has a machine take an event, and returns what it sends, all of which goes at once.
-func sends(m *swarm.Machine, now time.Time, e swarm.Event) (list []swarm.Send) {
+func sends(m *engine.Engine, now time.Time, e any) (list []swarm.Send) {
 	for _, a := range slices.Clone(m.Step(now, e)) {
 		if s, ok := a.(swarm.Send); ok {
 			list = append(list, s)

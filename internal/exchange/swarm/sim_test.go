@@ -7,8 +7,11 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/multiformats/go-multihash"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
 	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/testbed"
@@ -19,7 +22,7 @@ const (
 	mbit = 1e6 / 8 // bytes/s
 )
 
-// sim is a simulated network of swarm machines with one DAG.
+// sim is a simulated network of swarm peers with one DAG.
 type sim struct {
 	*exchangetest.Network
 	*exchangetest.File
@@ -35,12 +38,13 @@ type sim struct {
 // node is a simulated node, and what its machine has done.
 type node struct {
 	*exchangetest.Node
-	s                     *sim
-	reads                 bool
-	read, got             int       // leaves
-	frames, opens         int       // sent
-	done, settled, lacked time.Time // it got the last leaf; settled last; first lacked a leaf
-	faults                []fault.Kind
+	s             *sim
+	reads         bool
+	read, got     int       // leaves
+	frames, opens int       // sent
+	done          time.Time // it got the last leaf
+	askedByCID    time.Time // first
+	faults        []fault.Kind
 }
 
 // newSim makes a DAG of n leaves. Invariants are checked only if they are few.
@@ -62,8 +66,12 @@ func newSimWithHash(t testing.TB, seed uint64, n, size int, hash uint64) *sim {
 }
 
 func (s *sim) node(rtt time.Duration, up float64) *node {
+	return s.nodeWith(exchangetest.Both, rtt, up)
+}
+
+func (s *sim) nodeWith(protocols exchangetest.Protocols, rtt time.Duration, up float64) *node {
 	line := exchangetest.Line{RTT: rtt, Up: up, Down: s.down, PieceSize: 16 << 10, SocketSize: 256 << 10, SlowStart: s.tcp}
-	n := &node{Node: s.Add(exchangetest.Options{Line: line, Protocols: exchangetest.SwarmOnly}), s: s, reads: s.reads}
+	n := &node{Node: s.Add(exchangetest.Options{Line: line, Protocols: protocols}), s: s, reads: s.reads}
 	n.Do = n.watch
 	s.nodes = append(s.nodes, n)
 	return n
@@ -88,19 +96,19 @@ func (n *node) watch(action any) {
 				n.opens++
 			}
 		}
-	case swarm.Deliver:
+	case fetch.Deliver:
 		n.readOn()
+		if a.Block.Cid() == n.s.root {
+			return
+		}
 		if n.got++; n.got == len(n.s.Leaves) {
 			n.done = n.s.Now()
 		}
-	case swarm.Settled:
-		n.settled = n.s.Now()
-		n.readOn()
-	case swarm.Lack:
-		if n.lacked.IsZero() {
-			n.lacked = n.s.Now()
+	case bitswap.Send:
+		if n.askedByCID.IsZero() && len(a.Entries) > 0 {
+			n.askedByCID = n.s.Now()
 		}
-	case swarm.Report:
+	case machine.Report:
 		n.faults = append(n.faults, a.Fault)
 	}
 }
@@ -115,11 +123,23 @@ func (n *node) readOn() {
 	for n.read < len(leaves) && n.Has(leaves[n.read].Cid()) {
 		n.read++
 	}
-	e := swarm.Hurry{ID: 1}
-	for _, b := range leaves[n.read:min(len(leaves), 2*n.read+2<<20/leaves[0].Size())] {
-		if !n.Has(b.Cid()) {
-			e.Cids = append(e.Cids, b.Cid())
+	e := fetch.Want{Session: 1, Awaited: true}
+	wanted := leaves[n.read:min(len(leaves), 2*n.read+2<<20/leaves[0].Size())]
+	n.s.After(0, func() {
+		for _, b := range wanted {
+			if !n.Has(b.Cid()) {
+				e.Cids = append(e.Cids, b.Cid())
+			}
 		}
-	}
-	n.s.After(0, func() { n.Step(e) })
+		n.Step(e)
+	})
+}
+
+// seeksRoot reports whether the node has stopped waiting for the nodes, and seeks the root by CID.
+func (n *node) seeksRoot() bool { return n.Downloads.Seeks(n.s.root) }
+
+// fetchRoot begins a download whose reader waits for the root.
+func (n *node) fetchRoot() {
+	n.Step(fetch.DAG{Session: 1, Root: n.s.root})
+	n.Step(fetch.Want{Session: 1, Cids: []cid.Cid{n.s.root}})
 }

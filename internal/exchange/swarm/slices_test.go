@@ -10,7 +10,9 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 	"github.com/p2pnode/p2pnode/internal/testbed"
@@ -40,7 +42,7 @@ func (s *sim) fetchAll() time.Duration {
 		}
 	}
 	for _, n := range s.nodes[1:9] {
-		n.Step(swarm.Fetch{ID: 1, Root: s.root})
+		n.Step(fetch.DAG{Session: 1, Root: s.root})
 	}
 	done := func() bool { return !slices.ContainsFunc(s.nodes[1:7], func(n *node) bool { return n.done.IsZero() }) }
 	if !s.Run(time.Hour, done) {
@@ -102,8 +104,8 @@ func TestDisturbedCrowds(t *testing.T) {
 			s.After(2*time.Second, func() { s.nodes[8].Manner = exchangetest.Corrupt })
 		},
 		"readers cancel": func(s *sim) {
-			s.After(400*ms, func() { s.nodes[7].Step(swarm.Leave{ID: 1}) })
-			s.After(3*time.Second, func() { s.nodes[8].Step(swarm.Leave{ID: 1}) })
+			s.After(400*ms, func() { s.nodes[7].Step(fetch.Close{Session: 1}) })
+			s.After(3*time.Second, func() { s.nodes[8].Step(fetch.Close{Session: 1}) })
 		},
 		"connections drop": func(s *sim) {
 			for _, n := range s.nodes[:8] {
@@ -132,7 +134,7 @@ func TestDisturbedCrowds(t *testing.T) {
 func (s *sim) forbidWrongBans() {
 	for _, n := range s.nodes {
 		n.intercept(func(action any) bool {
-			ban, _ := action.(swarm.Ban)
+			ban, _ := action.(machine.Ban)
 			if slices.ContainsFunc(s.nodes, func(o *node) bool { return o.ID == ban.Peer && o.Manner == exchangetest.Honest }) {
 				s.t.Errorf("%s has banned the honest %s", n, string(ban.Peer))
 			}
@@ -195,7 +197,8 @@ func TestStrangerLearnsNothingOfATail(t *testing.T) {
 	stranger, private := s.nodes[8], s.Leaves[2].Cid()
 	shown := 0
 	for _, n := range s.nodes[:8] {
-		n.Swarm = swarm.New(swarm.Options{Seed: s.Rand.Uint64(), MayServe: func(p peer.ID, c cid.Cid) bool { return p != stranger.ID || c != private }})
+		n.MayServe = func(p peer.ID, c cid.Cid) bool { return p != stranger.ID || c != private }
+		n.Start()
 		n.intercept(func(action any) bool {
 			if a, ok := action.(swarm.ServeSlice); ok && a.Peer == stranger.ID && a.Cid == private {
 				t.Fatalf("%s serves a private slice", n)
@@ -232,7 +235,7 @@ func TestEarlyReaderJoinsTheCrowd(t *testing.T) {
 			s.connect(n, s.nodes[1])
 		}
 	}
-	s.nodes[1].Step(swarm.Fetch{ID: 1, Root: s.root})
+	s.nodes[1].Step(fetch.DAG{Session: 1, Root: s.root})
 	s.Run(200*ms, nil)
 	if took := s.fetchAll(); took > together*6/5 {
 		t.Errorf("the crowd took %v, and %v without an early reader", took, together)
@@ -247,7 +250,7 @@ func TestLoneReaderGetsWholeLeaves(t *testing.T) {
 		return !isSlice
 	})
 	s.connect(seed, reader)
-	reader.Step(swarm.Fetch{ID: 1, Root: s.root})
+	reader.Step(fetch.DAG{Session: 1, Root: s.root})
 	if !s.Run(10*time.Second, func() bool { return !reader.done.IsZero() }) {
 		t.Errorf("%d of 8 leaves have come whole", reader.got)
 	}
@@ -285,13 +288,15 @@ func TestOnlyAnotherAudienceEndsSlicing(t *testing.T) {
 	for audience, keeps := range map[string]bool{"ticket": true, "other ticket": false, "": false} {
 		s := smallCrowd(t, 1)
 		reader := s.nodes[1]
-		reader.Step(swarm.Fetch{ID: 1, Root: s.root, May: anyPeer, Audience: "ticket"})
+		reader.Step(fetch.Restrict{Session: 1, May: anyPeer, Audience: "ticket"})
+		reader.Step(fetch.DAG{Session: 1, Root: s.root})
 		pulls := 0
 		s.After(2*time.Second, func() {
-			reader.Step(swarm.Fetch{ID: 2, Root: s.root, May: anyPeer, Audience: audience})
-			reader.Step(swarm.Leave{ID: 2})
+			reader.Step(fetch.Restrict{Session: 2, May: anyPeer, Audience: audience})
+			reader.Step(fetch.DAG{Session: 2, Root: s.root})
+			reader.Step(fetch.Close{Session: 2})
 			reader.intercept(func(action any) bool {
-				if _, ok := action.(swarm.Join); ok {
+				if _, ok := action.(fetch.Join); ok {
 					pulls++
 				}
 				return true

@@ -12,8 +12,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
+	"github.com/p2pnode/p2pnode/internal/exchange/engine"
 	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 )
@@ -25,7 +29,7 @@ func TestOneSeed(t *testing.T) {
 		seed, get := s.node(50*ms, 100*mbit).fillUp(), s.node(50*ms, 100*mbit)
 		s.connect(seed, get)
 		began := s.Now()
-		get.Step(swarm.Fetch{ID: 1, Root: s.root})
+		get.Step(fetch.DAG{Session: 1, Root: s.root})
 		if !s.Run(time.Minute, func() bool { return !get.done.IsZero() }) {
 			t.Fatalf("%d leaves of %d bytes: got %d", c.n, c.size, get.got)
 		}
@@ -43,18 +47,14 @@ func TestOneSeed(t *testing.T) {
 
 // A peer that has a leaf, allows no bytes and sends none is not waited for longer than one that serves a crowd may need.
 func TestAllowanceOfNothing(t *testing.T) {
-	m, began := swarm.New(swarm.Options{}), time.Unix(0, 0)
+	m, began := engine.New(engine.Options{}), time.Unix(0, 0)
 	root := cidOf(1)
 	var channel uint32
 	var lacks time.Time
 	now := began
-	step := func(e swarm.Event) {
+	step := func(e any) {
 		for _, a := range m.Step(now, e) {
 			switch a := a.(type) {
-			case swarm.Lack:
-				if lacks.IsZero() {
-					lacks = now
-				}
 			case swarm.Send:
 				for _, f := range a.Frames {
 					if o, ok := f.(frame.Open); ok {
@@ -63,16 +63,20 @@ func TestAllowanceOfNothing(t *testing.T) {
 				}
 			}
 		}
+		if lacks.IsZero() && m.Downloads.Seeks(cidOf(0)) {
+			lacks = now
+		}
 	}
-	step(swarm.PeerUp{Peer: "a", RTT: 50 * ms})
-	step(swarm.Fetch{ID: 1, Root: root})
-	step(swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
+	step(engine.Peer{Swarm: true, ID: "a", RTT: 50 * ms})
+	step(fetch.DAG{Session: 1, Root: root})
+	step(swarm.Loaded{Key: skeleton.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
+	step(fetch.Want{Session: 1, Cids: []cid.Cid{cidOf(0)}})
 	step(swarm.Sent{Peer: "a"})
 	step(swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Allow{}}})
 	step(swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Have{Channel: channel, Ranges: []frame.Range{{First: 0, Count: 1}}}}})
 	for lacks.IsZero() && now.Sub(began) < 2*time.Minute {
 		now = now.Add(500 * ms)
-		step(swarm.Wake{})
+		step(engine.Wake{})
 		if now.Sub(began)%time.Second == 0 { // it says that it lives
 			step(swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Allow{}}})
 		}
@@ -88,28 +92,26 @@ func TestAllowanceOfNothing(t *testing.T) {
 func TestSaysAndLacks(t *testing.T) {
 	for _, reason := range []frame.MissReason{frame.MissGone, frame.MissElsewhere} {
 		for _, crowd := range []bool{false, true} {
-			asked, took, claim := saysAndLacks(reason, crowd)
-			if took > 45*time.Second || asked < 2 || claim != swarm.Unclaimed {
-				t.Errorf("miss for reason %d, crowd %v: asked %d times, looked for elsewhere after %v, and in vain, it is claimed: %d",
-					reason, crowd, asked, took, claim)
+			if asked, took := saysAndLacks(reason, crowd); took > 45*time.Second || asked < 2 {
+				t.Errorf("miss for reason %d, crowd %v: asked %d times, given up after %v", reason, crowd, asked, took)
 			}
 		}
 	}
 }
 
-// saysAndLacks tells how often such a peer is asked, after what time the leaf is looked for elsewhere, 2
-// minutes if it is not, and what the machine does about it once that was in vain.
-func saysAndLacks(reason frame.MissReason, crowd bool) (asked int, took time.Duration, claim swarm.Claim) {
-	m, began := swarm.New(swarm.Options{}), time.Unix(1000, 0)
+// saysAndLacks tells how often such a peer is asked, after what time the leaf is given up, 2
+// minutes if it is not.
+func saysAndLacks(reason frame.MissReason, crowd bool) (asked int, took time.Duration) {
+	m, began := engine.New(engine.Options{}), time.Unix(1000, 0)
 	now, root := began, cidOf(1)
 	one := []frame.Range{{First: 0, Count: 1}}
 	channels := map[peer.ID]uint32{}
 	lacked := false
 	var say []frame.Frame
-	step := func(e swarm.Event) {
+	step := func(e any) {
 		for _, a := range m.Step(now, e) {
 			switch a := a.(type) {
-			case swarm.Lack:
+			case fetch.Fail:
 				lacked = true
 			case swarm.Send:
 				for _, f := range a.Frames {
@@ -124,12 +126,13 @@ func saysAndLacks(reason frame.MissReason, crowd bool) (asked int, took time.Dur
 			}
 		}
 	}
-	step(swarm.PeerUp{Peer: "liar", RTT: 50 * ms})
+	step(engine.Peer{Swarm: true, ID: "liar", RTT: 50 * ms})
 	if crowd {
-		step(swarm.PeerUp{Peer: "friend", RTT: 50 * ms})
+		step(engine.Peer{Swarm: true, ID: "friend", RTT: 50 * ms})
 	}
-	step(swarm.Fetch{ID: 1, Root: root})
-	step(swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
+	step(fetch.DAG{Session: 1, Root: root})
+	step(swarm.Loaded{Key: skeleton.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
+	step(fetch.Want{Session: 1, Cids: []cid.Cid{cidOf(0)}})
 	if crowd {
 		step(swarm.Frames{Peer: "friend", Frames: []frame.Frame{
 			frame.Have{Channel: channels["friend"]}, frame.Open{Channel: 7, Root: root, Leaves: 1},
@@ -143,19 +146,17 @@ func saysAndLacks(reason frame.MissReason, crowd bool) (asked int, took time.Dur
 		say = nil
 		step(swarm.Frames{Peer: "liar", Frames: frames})
 	}
-	took = now.Sub(began)
-	step(swarm.Missing{ID: 1, Cid: cidOf(0)})
-	return asked, took, m.Claim(1, cidOf(0))
+	return asked, now.Sub(began)
 }
 
 // TestBarEnds: a leaf that a peer would not send, as others have it, is asked of it again
 // though nothing else happens.
 func TestBarEnds(t *testing.T) {
-	m, now := swarm.New(swarm.Options{}), time.Unix(0, 0)
+	m, now := engine.New(engine.Options{}), time.Unix(0, 0)
 	root := cidOf(1)
 	var asked []time.Time
 	var channel uint32
-	step := func(e swarm.Event) {
+	step := func(e any) {
 		for _, a := range m.Step(now, e) {
 			if s, ok := a.(swarm.Send); ok {
 				for _, f := range s.Frames {
@@ -169,9 +170,9 @@ func TestBarEnds(t *testing.T) {
 			}
 		}
 	}
-	step(swarm.PeerUp{Peer: "a", RTT: 50 * ms})
-	step(swarm.Fetch{ID: 1, Root: root})
-	step(swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
+	step(engine.Peer{Swarm: true, ID: "a", RTT: 50 * ms})
+	step(fetch.DAG{Session: 1, Root: root})
+	step(swarm.Loaded{Key: skeleton.Key{Root: root}, Index: swarm.Index{Leaves: []cid.Cid{cidOf(0)}, Sizes: []int{-1}, Nodes: 1}})
 	step(swarm.Sent{Peer: "a"})
 	one := []frame.Range{{First: 0, Count: 1}}
 	step(swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Have{Channel: channel, Ranges: one}}})
@@ -180,7 +181,7 @@ func TestBarEnds(t *testing.T) {
 	began := now
 	for len(asked) < 2 && !m.Next().IsZero() && m.Next().Sub(began) < time.Minute {
 		now = m.Next()
-		step(swarm.Wake{})
+		step(engine.Wake{})
 	}
 	if len(asked) != 2 || asked[1].Sub(began) > 3*time.Second {
 		t.Errorf("asked at %v", asked)
@@ -191,26 +192,27 @@ func TestBarEnds(t *testing.T) {
 // ahead, that one is looked for elsewhere first without which he cannot go on.
 func TestFirstIsUrgent(t *testing.T) {
 	const n = 1000
-	m, now := swarm.New(swarm.Options{}), time.Unix(0, 0)
+	m, now := engine.New(engine.Options{}), time.Unix(0, 0)
 	root := cidOf(n)
 	leaves, sizes := make([]cid.Cid, n), make([]int, n)
 	for i := range leaves {
 		leaves[i], sizes[i] = cidOf(i), -1
 	}
-	m.Step(now, swarm.PeerUp{Peer: "a", RTT: 50 * ms})
-	m.Step(now, swarm.Fetch{ID: 1, Root: root, Order: swarm.Forward})
-	m.Step(now, swarm.Loaded{Key: swarm.Key{Root: root}, Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
+	m.Step(now, engine.Peer{Swarm: true, ID: "a", RTT: 50 * ms})
+	m.Step(now, engine.Peer{Bitswap: true, Caps: bitswap.Caps{BlocksOnly: true}, ID: "b", RTT: 50 * ms})
+	m.Step(now, fetch.DAG{Session: 1, Root: root, Order: fetch.Forward})
+	m.Step(now, swarm.Loaded{Key: skeleton.Key{Root: root}, Index: swarm.Index{Leaves: leaves, Sizes: sizes, Nodes: 1}})
 	m.Step(now, swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Open{Channel: 1, Root: root, Leaves: n}}})
 	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(n) {
-		m.Step(now, swarm.Hurry{ID: 1, Cids: leaves[i : i+1]})
+		m.Step(now, fetch.Want{Session: 1, Cids: leaves[i : i+1], Awaited: true})
 	}
 	for k := range 20 { // the peer gets on
 		now = now.Add(time.Second)
 		got := frame.Got{Channel: 1, Ranges: []frame.Range{{First: 900 + k, Count: 1}}}
 		for _, a := range m.Step(now, swarm.Frames{Peer: "a", Frames: []frame.Frame{got}}) {
-			if l, ok := a.(swarm.Lack); ok {
-				if l.Cids[0] != leaves[0] || l.Cids[1] != leaves[1] {
-					t.Errorf("%d leaves are looked for, the first is none of those that the reader needs next", len(l.Cids))
+			if s, ok := a.(bitswap.Send); ok {
+				if s.Entries[0].Cid != leaves[0] || s.Entries[1].Cid != leaves[1] {
+					t.Errorf("%d leaves are looked for, the first is none of those that the reader needs next", len(s.Entries))
 				}
 				return
 			}
@@ -219,12 +221,14 @@ func TestFirstIsUrgent(t *testing.T) {
 	t.Error("no leaf is looked for elsewhere")
 }
 
-func cidOf(i int) cid.Cid {
+func cidOf(i int) cid.Cid { return blockOf(i).Cid() }
+
+func blockOf(i int) block.Block {
 	b, err := block.New(fmt.Append(nil, i), block.Prefix{Codec: cid.Raw})
 	if err != nil {
 		panic(err)
 	}
-	return b.Cid()
+	return b
 }
 
 // TestSeeds: several seeds share the work by what their lines allow, and nothing comes
@@ -239,7 +243,7 @@ func TestSeeds(t *testing.T) {
 			sum += up
 		}
 		began := s.Now()
-		get.Step(swarm.Fetch{ID: 1, Root: s.root})
+		get.Step(fetch.DAG{Session: 1, Root: s.root})
 		if !s.Run(time.Minute, func() bool { return !get.done.IsZero() }) {
 			t.Fatalf("%v: got %d", ups, get.got)
 		}
@@ -264,7 +268,7 @@ func TestSilent(t *testing.T) {
 		}
 		s.connect(get, s.node(50*ms, 100*mbit).fillUp())
 		began := s.Now()
-		get.Step(swarm.Fetch{ID: 1, Root: s.root})
+		get.Step(fetch.DAG{Session: 1, Root: s.root})
 		if !s.Run(10*time.Minute, func() bool { return !get.done.IsZero() }) {
 			t.Fatalf("%d silent: got %d", silent, get.got)
 		}
@@ -278,16 +282,16 @@ func TestSilent(t *testing.T) {
 
 // TestRoundTrip: how far a peer is, is known from its answer to an Open.
 func TestRoundTrip(t *testing.T) {
-	m, now := swarm.New(swarm.Options{}), time.Unix(0, 0)
-	m.Step(now, swarm.PeerUp{Peer: "a"})
-	m.Step(now, swarm.Fetch{ID: 1, Root: cidOf(0)})
-	for _, a := range slices.Clone(m.Step(now, swarm.Loaded{Key: swarm.Key{Root: cidOf(0)}, Err: errors.New("not here")})) {
+	m, now := engine.New(engine.Options{}), time.Unix(0, 0)
+	m.Step(now, engine.Peer{Swarm: true, ID: "a"})
+	m.Step(now, fetch.DAG{Session: 1, Root: cidOf(0)})
+	for _, a := range slices.Clone(m.Step(now, swarm.Loaded{Key: skeleton.Key{Root: cidOf(0)}, Err: errors.New("not here")})) {
 		if a, is := a.(swarm.Send); is {
 			answer := frame.Have{Channel: a.Frames[0].(frame.Open).Channel}
 			m.Step(now.Add(50*ms), swarm.Frames{Peer: "a", Frames: []frame.Frame{answer}})
 		}
 	}
-	if rtt := m.Table()[0].RTT; rtt != 50*ms {
+	if rtt := m.Swarm.Table()[0].RTT; rtt != 50*ms {
 		t.Errorf("the round trip is taken for %v, it is %v", rtt, 50*ms)
 	}
 }
@@ -297,7 +301,7 @@ func TestTableCounts(t *testing.T) {
 	s := newSim(t, 1, 8, 16<<10)
 	get, seed := s.node(20*ms, 1000*mbit), s.node(20*ms, 1000*mbit).fillUp()
 	s.connect(seed, get)
-	get.Step(swarm.Fetch{ID: 1, Root: s.root})
+	get.Step(fetch.DAG{Session: 1, Root: s.root})
 	if !s.Run(time.Minute, func() bool { return !get.done.IsZero() }) {
 		t.Fatalf("got %d", get.got)
 	}
@@ -316,7 +320,7 @@ func TestEmptyLeaf(t *testing.T) {
 	get, seed := s.node(20*ms, mbit), s.node(20*ms, mbit).fillUp()
 	s.connect(seed, get)
 	began := s.Now()
-	get.Step(swarm.Fetch{ID: 1, Root: s.root})
+	get.Step(fetch.DAG{Session: 1, Root: s.root})
 	if !s.Run(time.Minute, func() bool { return !get.done.IsZero() }) || get.done.Sub(began) > 200*ms || len(get.faults) > 0 {
 		t.Errorf("it came after %v, with faults %v", get.done.Sub(began), get.faults)
 	}
@@ -329,7 +333,7 @@ func TestLeavesOut(t *testing.T) {
 	s.ask(leaf)
 	s.step(swarm.Frames{Peer: "a", Frames: []frame.Frame{frame.Got{Channel: 1, Ranges: []frame.Range{leaf}}}})
 	s.arrive()
-	if n := s.m.Stats().LeavesOut; n != 1 {
+	if n := s.m.Swarm.Stats().LeavesOut; n != 1 {
 		t.Errorf("%d leaves out, want 1", n)
 	}
 }
@@ -340,7 +344,7 @@ func TestSlowFirstSeedIsRelievedEarly(t *testing.T) {
 	slow, fast, reader := s.node(20*ms, 10*mbit).fillUp(), s.node(50*ms, 50*mbit).fillUp(), s.node(20*ms, 10*mbit)
 	s.connect(reader, slow)
 	s.connect(reader, fast)
-	reader.Step(swarm.Fetch{ID: 1, Root: s.root})
+	reader.Step(fetch.DAG{Session: 1, Root: s.root})
 	s.Run(500*ms, nil)
 
 	for _, p := range reader.Swarm.Table() {

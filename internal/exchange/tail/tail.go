@@ -9,6 +9,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/internal/base/midstate"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 )
@@ -20,6 +22,12 @@ var (
 	// ErrGap means a slice that cannot be checked before its successors have arrived.
 	ErrGap = errors.New("the slice does not reach the verified bytes")
 )
+
+// IsPossible reports whether a leaf's hash function allows slices.
+func IsPossible(leaf cid.Cid) bool {
+	_, ok := midstate.Digest(leaf)
+	return ok
+}
 
 // Slice is a slice that has been hashed, and not yet compared with anything.
 type Slice struct {

@@ -26,7 +26,7 @@ const (
 // Requested tells the scheduler that a peer has sent requests, accepted or not.
 func (s *Scheduler) Requested() {
 	if !s.review.IsSet() {
-		s.machines[Swarm].Set(&s.review, s.now.Add(reviewPeriod))
+		s.alarms.Set(&s.review, s.now.Add(reviewPeriod))
 	}
 }
 
@@ -42,7 +42,7 @@ func (s *Scheduler) Review() {
 	interested := slices.DeleteFunc(slices.Clone(s.peers), func(p *Peer) bool { return !p.isInterested() })
 	s.markSolitary(interested)
 	if len(interested) == 0 {
-		s.machines[Swarm].Stop(&s.review)
+		s.alarms.Stop(&s.review)
 		return
 	}
 
@@ -57,7 +57,7 @@ func (s *Scheduler) Review() {
 		}
 		s.refuseOverdue(p)
 	}
-	s.machines[Swarm].Set(&s.review, s.now.Add(reviewPeriod))
+	s.alarms.Set(&s.review, s.now.Add(reviewPeriod))
 }
 
 // refuseOverdue returns the requests of a peer whose turn is late, as on a slow uplink. The peer asks again and keeps

@@ -4,38 +4,30 @@ import (
 	"testing"
 	"time"
 
-	"github.com/p2pnode/p2pnode/internal/exchange/alarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 )
 
-// bitswapClient adds a bitswap peer, whose machine has alarms of its own.
-func (b *bed) bitswapClient(alarms *alarm.Alarms) *client {
-	b.Attach(upload.Bitswap, alarms)
+func (b *bed) bitswapClient() *client {
 	c := &client{b: b}
 	c.Peer = b.AddBitswap(c.Serve)
 	c.queue = c.Open(&b.stock)
 	return c
 }
 
-// TestProtocolsShareUplink: a bitswap peer waits for a swarm peer's reply, and its machine is woken
-// when that has arrived.
+// TestProtocolsShareUplink: a bitswap peer waits for a swarm peer's reply, and is served when that has arrived.
 func TestProtocolsShareUplink(t *testing.T) {
-	var alarms alarm.Alarms
 	b := newBed(t, 2)
-	first, second := b.client(), b.bitswapClient(&alarms)
+	first, second := b.client(), b.bitswapClient()
 	first.queue.Add(0)
 	b.wait(0)
 	second.queue.Add(1)
-	if b.Run(upload.Bitswap); second.reply != nil {
+	if b.Run(); second.reply != nil {
 		t.Fatal("two replies share an uplink of unknown rate")
 	}
 	b.wait(200 * time.Millisecond)
 	b.Written(first.reply, nil, false)
 	b.Acknowledge(first.queue, func(int) bool { return true }, 0)
-	if b.wait(0); second.reply != nil || !alarms.Next().Equal(b.now) {
-		t.Fatalf("served in the other machine's step: %t; woken at %v", second.reply != nil, alarms.Next())
-	}
-	if b.Run(upload.Bitswap); second.reply == nil {
+	if b.wait(0); second.reply == nil {
 		t.Error("the bitswap peer is not served")
 	}
 }
@@ -43,11 +35,11 @@ func TestProtocolsShareUplink(t *testing.T) {
 // TestReceipts: a receipt is awaited only from a bitswap peer that sends them.
 func TestReceipts(t *testing.T) {
 	b := newBed(t, 1)
-	c := b.bitswapClient(&b.alarms)
+	c := b.bitswapClient()
 	write := func(want upload.ReplyState) {
 		t.Helper()
 		c.queue.Add(0)
-		b.Run(upload.Bitswap)
+		b.Run()
 		b.Written(c.reply, nil, false)
 		if b.wait(time.Second); c.reply.State() != want {
 			t.Fatalf("state %d after the write, want %d", c.reply.State(), want)
@@ -70,7 +62,7 @@ func TestCopiesCountOnce(t *testing.T) {
 	b := newBed(t, 2)
 	var named upload.Stock
 	named.Reuse(0, upload.Quantum)
-	q := b.bitswapClient(&b.alarms).Open(&named)
+	q := b.bitswapClient().Open(&named)
 	q.AddAs(0, upload.Leaf{Stock: &b.stock, Number: 1})
 	b.Begin(q)
 	b.client().queue.Add(0)
@@ -85,16 +77,16 @@ func TestCopiesCountOnce(t *testing.T) {
 func TestQuick(t *testing.T) {
 	for _, failed := range []bool{false, true} {
 		b := newBed(t, 2)
-		c := b.bitswapClient(&b.alarms)
+		c := b.bitswapClient()
 		for range 8 {
 			c.queue.Add(0)
-			b.Run(upload.Bitswap)
+			b.Run()
 			b.Written(c.reply, nil, failed)
 		}
 		b.client().queue.Add(1)
 		b.wait(0)
 		c.queue.Add(0)
-		if b.Run(upload.Bitswap); (c.queue.Len() > 0) != failed {
+		if b.Run(); (c.queue.Len() > 0) != failed {
 			t.Errorf("failed %t: %d requests wait", failed, c.queue.Len())
 		}
 	}

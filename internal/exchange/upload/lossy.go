@@ -27,4 +27,4 @@ func (s *Scheduler) NoteLoss(p *Peer) {
 }
 
 // isLossy reports whether the path to the peer, and not the uplink or the user's limit, sets the pace of its replies.
-func (s *Scheduler) isLossy(p *Peer) bool { return s.now.Before(p.lossyUntil) && !s.o.Pace.Limited() }
+func (s *Scheduler) isLossy(p *Peer) bool { return s.now.Before(p.lossyUntil) && !s.o.Limit.Limited() }

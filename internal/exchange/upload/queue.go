@@ -193,7 +193,7 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 		travels -= offset
 	}
 	if !p.Near {
-		s.o.Pace.Begin(s.now, travels)
+		s.o.Limit.Begin(s.now, travels)
 	}
 
 	// The reply counts against the uplink unless it delays no other.
@@ -260,7 +260,7 @@ func (s *Scheduler) addsNothing(q *Queue, r request) bool {
 func (s *Scheduler) beginLeaves(q *Queue) *Reply {
 	sizeMax := Quantum
 	if !q.peer.Near {
-		sizeMax = s.o.Pace.Reply(Quantum)
+		sizeMax = s.o.Limit.Reply(Quantum)
 	}
 	n, size := q.fit(sizeMax)
 	offsets := make([]int, n)

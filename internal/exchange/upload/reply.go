@@ -7,7 +7,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/exchange/alarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/flow"
-	"github.com/p2pnode/p2pnode/internal/exchange/source"
 )
 
 // A reply to a peer that has never acknowledged one is lost after newcomerTime plus twice its expected duration.
@@ -75,7 +74,7 @@ func (s *Scheduler) begin(q *Queue, leaves []int, size int) *Reply {
 	}
 	r := &Reply{queue: q, state: Writing, begun: s.now, size: size, unacked: leaves}
 	r.timeout.Fire = func() { s.expire(r) }
-	s.machines[p.protocol].Set(&r.timeout, s.now.Add(s.timeout(p, size)))
+	s.alarms.Set(&r.timeout, s.now.Add(s.timeout(p, size)))
 	p.replies = append(p.replies, r)
 	p.lastTurn = s.now
 	s.writing += size
@@ -86,7 +85,7 @@ func (s *Scheduler) begin(q *Queue, leaves []int, size int) *Reply {
 // never read their replies.
 func (s *Scheduler) timeout(p *Peer, size int) time.Duration {
 	long := max(replyTimeMin, 2*p.RTT) + time.Duration(size)*time.Second/replyRateMin
-	if p.acked || s.o.Pace.Limited() {
+	if p.acked || s.o.Limit.Limited() {
 		return long
 	}
 	if p.protocol == Bitswap {
@@ -111,7 +110,7 @@ func (s *Scheduler) expire(r *Reply) {
 
 	// The crowd must not wait for a peer that has fallen silent. One timeout is usual, and more are for newcomers and on a
 	// slow uplink.
-	seemsSilent := p.acked && p.lostInRow >= source.DepthMin && s.uplink.Rate() > 2*replyRateMin
+	seemsSilent := p.acked && p.lostInRow >= flow.DepthMin && s.uplink.Rate() > 2*replyRateMin
 	if _, isSlice := r.Slice(); isSlice && seemsSilent {
 		for _, leaf := range r.unacked {
 			s.reclaimFirstCopy(r.queue, leaf)
@@ -222,7 +221,7 @@ func (s *Scheduler) becomeLost(r *Reply) {
 // finish forgets a reply.
 func (s *Scheduler) finish(r *Reply) {
 	p := r.queue.peer
-	s.machines[p.protocol].Stop(&r.timeout)
+	s.alarms.Stop(&r.timeout)
 	s.becomeLost(r)
 	p.replies = slices.DeleteFunc(p.replies, func(o *Reply) bool { return o == r })
 }

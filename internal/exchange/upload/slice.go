@@ -4,8 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/p2pnode/p2pnode/internal/exchange/flow"
+
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
-	"github.com/p2pnode/p2pnode/internal/exchange/source"
 )
 
 // This file serves pulls: requests that are answered slice by slice, from the end of a leaf towards its beginning.
@@ -114,7 +115,7 @@ func (s *Scheduler) noteFirstCopy(q *Queue, leaf int, slice Slice) {
 	q.stock.Spread(leaf, slice.Size-slice.Offset)
 
 	since, unshared := q.firstCopies[leaf]
-	hadSeveral := slice.Size-slice.End > source.DepthMin*(slice.End-slice.Offset)
+	hadSeveral := slice.Size-slice.End > flow.DepthMin*(slice.End-slice.Offset)
 	if unshared && !q.spreads && hadSeveral && s.now.Sub(since) > hoardTime+pullTrips*q.peer.RTT {
 		s.reclaimFirstCopy(q, leaf)
 	}
@@ -152,7 +153,7 @@ func (s *Scheduler) AcknowledgeTail(q *Queue, leaf, tail int) {
 
 // awaitsSlices reports whether the peer's window of slices is full.
 func (p *Peer) awaitsSlices() bool {
-	room := source.DepthMin + int(p.RTT/slowTime) + p.extraSlices
+	room := flow.DepthMin + int(p.RTT/slowTime) + p.extraSlices
 	for _, r := range p.replies {
 		if _, ok := r.Slice(); ok && (r.state == Writing || r.state == Written) {
 			room--

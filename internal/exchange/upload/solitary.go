@@ -32,5 +32,5 @@ func (s *Scheduler) markSolitary(interested []*Peer) {
 
 // needsNoTurn reports whether the peer is served beside the others. Under the user's limit, all take turns.
 func (s *Scheduler) needsNoTurn(p *Peer) bool {
-	return s.isLossy(p) || (p.solitary && !s.o.Pace.Limited())
+	return s.isLossy(p) || (p.solitary && !s.o.Limit.Limited())
 }

@@ -38,7 +38,7 @@ const smallSize = 64 << 10
 // giverWeight is how many turns a peer that gives to us gets for each of another's. BitTorrent's slots have that ratio.
 const giverWeight = 4
 
-// Protocol is the protocol over which a peer is served. Each has a machine of its own.
+// Protocol is the protocol over which a peer is served.
 type Protocol uint8
 
 // The protocols.
@@ -49,51 +49,40 @@ const (
 
 // Options tunes a Scheduler. The zero value works.
 type Options struct {
-	Pace           *flow.Pace // the user's upload limit; default none
-	WritingSizeMax int        // bytes of replies that may be unwritten at a time; default 64 MiB
+	Limit          *flow.UploadLimit // default none
+	WritingSizeMax int               // bytes of replies that may be unwritten at a time; default 64 MiB
 }
 
-// Scheduler shares one uplink among the peers of both protocols. For every event a machine calls Advance, rings its
-// alarms, reports the event, and calls Run. A client is only ever called during a step of its own machine. It is
-// not safe for concurrent use.
+// Scheduler shares one uplink among the peers of both protocols. For every event the engine calls Advance, reports the
+// event, rings its alarms, and calls Run. It is not safe for concurrent use.
 type Scheduler struct {
-	o        Options
-	machines [2]machine // by protocol
-	now      time.Time
-	peers    []*Peer // oldest first
+	o      Options
+	alarms *alarm.Alarms
+	now    time.Time
+	peers  []*Peer // oldest first
 
 	uplink  flow.Uplink
 	brake   flow.Brake
 	writing int // bytes of unwritten replies
 	stuck   int // the part of those that has timed out
 
-	review alarm.Alarm // of the allowances
+	review                  alarm.Alarm // of the allowances
+	uplinkReady, limitReady alarm.Alarm
 }
 
-// machine is how the scheduler gets a protocol's machine to take a step.
-type machine struct {
-	*alarm.Alarms
-	uplinkReady, paceReady, turn alarm.Alarm
-}
-
-// New returns a scheduler without machines or peers.
-func New(o Options) *Scheduler {
+// New returns a scheduler without peers, which sets its timers among the machine's alarms.
+func New(alarms *alarm.Alarms, o Options) *Scheduler {
 	if o.WritingSizeMax <= 0 {
 		o.WritingSizeMax = 64 << 20
 	}
-	o.Pace = cmp.Or(o.Pace, new(flow.Pace))
-	s := &Scheduler{o: o}
+	o.Limit = cmp.Or(o.Limit, new(flow.UploadLimit))
+	s := &Scheduler{o: o, alarms: alarms, uplinkReady: wake(), limitReady: wake()}
 	s.review.Fire = s.Review
 	return s
 }
 
 // wake returns an alarm that only causes a step, and with it a Run.
 func wake() alarm.Alarm { return alarm.Alarm{Fire: func() {}} }
-
-// Attach registers the machine of a protocol, before any of its peers.
-func (s *Scheduler) Attach(proto Protocol, alarms *alarm.Alarms) {
-	s.machines[proto] = machine{alarms, wake(), wake(), wake()}
-}
 
 // BrakeRate returns how many bytes/s the driver may write to the uplink, or 0 for no limit.
 func (s *Scheduler) BrakeRate() float64 { return s.brake.Rate(s.now) }
@@ -109,14 +98,9 @@ func (s *Scheduler) Measured(queue time.Duration) (ours bool) {
 // Advance sets the time. It never goes backwards.
 func (s *Scheduler) Advance(now time.Time) { s.now = now }
 
-// Run hands out turns to the peers of a protocol while the uplink has room. When the turn is that
-// of the other protocol, it wakes that machine instead.
-func (s *Scheduler) Run(proto Protocol) {
+// Run hands out turns while the uplink has room.
+func (s *Scheduler) Run() {
 	for p := s.next(); p != nil; p = s.next() {
-		if m := &s.machines[p.protocol]; p.protocol != proto {
-			m.Set(&m.turn, s.now)
-			return
-		}
 		p.serve()
 	}
 }
@@ -159,11 +143,10 @@ func (s *Scheduler) spendTurn(p *Peer, r *Reply) {
 
 // mayReply reports whether a reply to the peer may begin now.
 func (s *Scheduler) mayReply(p *Peer) bool {
-	m := &s.machines[p.protocol]
 	if p.writes() >= p.pipeline.depth() || !s.hasMemory(p) {
 		return false
 	}
-	if !p.Near && !m.await(&m.paceReady, s.now, s.o.Pace.Ready(s.now)) {
+	if !p.Near && !s.await(&s.limitReady, s.o.Limit.Ready(s.now)) {
 		return false
 	}
 	if p.wantsLittle() || s.bypassesUplink(p) || s.isAlone(p) {
@@ -176,7 +159,7 @@ func (s *Scheduler) mayReply(p *Peer) bool {
 		return true
 	}
 	at := s.uplink.Ready(s.now)
-	return !at.IsZero() && m.await(&m.uplinkReady, s.now, at)
+	return !at.IsZero() && s.await(&s.uplinkReady, at)
 }
 
 // hasMemory reports whether another reply may be read from the store. Stuck writes count only against peers that
@@ -189,17 +172,17 @@ func (s *Scheduler) hasMemory(p *Peer) bool {
 }
 
 // await reports whether the time has come, and otherwise sets the alarm for it.
-func (m *machine) await(a *alarm.Alarm, now, at time.Time) bool {
-	if at.After(now) {
-		m.Set(a, at)
+func (s *Scheduler) await(a *alarm.Alarm, at time.Time) bool {
+	if at.After(s.now) {
+		s.alarms.Set(a, at)
 	}
-	return !at.After(now)
+	return !at.After(s.now)
 }
 
 // bypassesUplink reports whether replies to the peer delay no other peer: it takes them at once, or it is exempt
 // from a limit that holds the others back.
 func (s *Scheduler) bypassesUplink(p *Peer) bool {
-	exempt := p.Near && s.o.Pace.Limited()
+	exempt := p.Near && s.o.Limit.Limited()
 	return exempt || p.pipeline.isQuick()
 }
 
@@ -210,7 +193,7 @@ func (s *Scheduler) isAlone(p *Peer) bool {
 
 // isCrowded reports whether other peers compete with p. Under a limit, near peers compete with none.
 func (s *Scheduler) isCrowded(p *Peer) bool {
-	if !s.o.Pace.Limited() {
+	if !s.o.Limit.Limited() {
 		return s.anyBut(p, (*Peer).hasRequests)
 	}
 	return !p.Near && s.anyBut(p, func(o *Peer) bool { return !o.Near && o.hasRequests() })

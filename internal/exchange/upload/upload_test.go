@@ -14,15 +14,14 @@ type bed struct {
 	*upload.Scheduler
 	t      *testing.T
 	alarms alarm.Alarms
-	pace   flow.Pace
+	pace   flow.UploadLimit
 	stock  upload.Stock
 	now    time.Time
 }
 
 func newBed(t *testing.T, leaves int) *bed {
 	b := &bed{t: t, stock: upload.NewStock(leaves), now: time.Unix(1e9, 0)}
-	b.Scheduler = upload.New(upload.Options{Pace: &b.pace})
-	b.Attach(upload.Swarm, &b.alarms)
+	b.Scheduler = upload.New(&b.alarms, upload.Options{Limit: &b.pace})
 	for i := range leaves {
 		b.stock.Put(i, upload.Quantum)
 	}
@@ -35,7 +34,7 @@ func (b *bed) wait(d time.Duration) {
 	b.now = b.now.Add(d)
 	b.Advance(b.now)
 	b.alarms.Ring(b.now)
-	b.Run(upload.Swarm)
+	b.Run()
 	if err := b.Check(); err != nil {
 		b.t.Fatal(err)
 	}

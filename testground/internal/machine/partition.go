@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/exchange/exchangetest"
-	"github.com/p2pnode/p2pnode/internal/exchange/swap"
+	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 )
 
 // partition: the network splits in two, and heals.
@@ -57,7 +57,7 @@ func playPartition(r *Run) error {
 	if err := r.until("an answer across the partition", answerTime, across.Over); err != nil {
 		return err
 	}
-	if across.Failed[swap.PhaseNoPeers] > 0 {
+	if across.Failed[fetch.PhaseNoPeers] > 0 {
 		return fmt.Errorf("partition: the answer across is %v, with peers connected", across.Failed)
 	}
 	r.measured("answer_across_s", last, across)

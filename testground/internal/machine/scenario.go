@@ -144,10 +144,10 @@ func (r *Run) finish() error {
 	blocks := t.Delivered + t.Failed + t.Duplicates
 	most := stepsPerBlockMax*blocks + stepsPerMeetingMax*t.Meetings + int64(stepsPerSecondMax*t.Waited.Seconds())
 	most += stepsPerSliceMax * t.Slices
-	r.Measure.Add("steps_per_block", at, -1, float64(t.SwapSteps+t.SwarmSteps)/float64(max(blocks, 1)))
+	r.Measure.Add("steps_per_block", at, -1, float64(t.Steps)/float64(max(blocks, 1)))
 	r.Measure.Add("duplicate_share", at, -1, float64(t.DupBytes)/float64(max(t.BytesIn, 1)))
-	if steps := max(t.SwapSteps, t.SwarmSteps); steps > most {
-		return fmt.Errorf("busy: %d steps for %d blocks, %d meetings and %v of waiting; want at most %d", steps, blocks, t.Meetings, t.Waited, most)
+	if t.Steps > most {
+		return fmt.Errorf("busy: %d steps for %d blocks, %d meetings and %v of waiting; want at most %d", t.Steps, blocks, t.Meetings, t.Waited, most)
 	}
 	return nil
 }

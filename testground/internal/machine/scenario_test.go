@@ -43,7 +43,7 @@ func play(t *testing.T, s machine.Scenario, seed uint64, peers int, params map[s
 		if err != nil {
 			t.Errorf("%v: %v", o.Params, err)
 		}
-		if res.Tally.Delivered == 0 || len(res.Measures) == 0 || (res.Tally.SwarmSteps > 0) != (protocol == "swarm") {
+		if res.Tally.Delivered == 0 || len(res.Measures) == 0 || (res.Tally.Channels > 0) != (protocol == "swarm") {
 			t.Errorf("%s, seed %d, %v: %+v, %d measures", s.Name, seed, o.Params, res.Tally, len(res.Measures))
 		}
 		results[i] = res

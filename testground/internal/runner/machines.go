@@ -113,7 +113,7 @@ func (j Job) runMachines(tell *eventWriter) {
 		},
 	})
 	t := res.Tally
-	tell.event(event{At: res.Time, Text: fmt.Sprintf("%d events, %d steps of the swarm and %d of bitswap, %d blocks delivered", t.Events, t.SwarmSteps, t.SwapSteps, t.Delivered)})
+	tell.event(event{At: res.Time, Text: fmt.Sprintf("%d events, %d steps of the exchange, %d blocks delivered", t.Events, t.Steps, t.Delivered)})
 	end := event{At: res.Time, End: true, Hash: res.Trace}
 	if err != nil {
 		end.Error = err.Error()
