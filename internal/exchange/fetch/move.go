@@ -280,7 +280,7 @@ func (r *Request) mayGoTo(o offer, p position) bool {
 	switch {
 	case to == from:
 		return false
-	case o.from == r.heir: // its room is reserved already
+	case o.from == r.heir && from.arriving.size == 0: // its room is reserved, and no data delays the cancel's answer
 		return true
 	case r.InSlices:
 		return o.from.hasRoom(o.byCID, 1)
