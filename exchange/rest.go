@@ -14,7 +14,7 @@ const heldLeavesMax = 64 * openLeaves
 
 // A rest is the pause after a swarm peer's control stream has broken, in which the peer does not become a swarm peer again.
 //
-// Frames may still arrive on a stream that the peer resets as soon as it sees the end of ours. A new member would take
+// Frames may still arrive on a stream that the peer resets as soon as it sees the end of ours. A new swarmPeer would take
 // that stream for its own, and be restarted at its end. Its own frames would do the same to the peer, for ever. So
 // frames wait, and count only if their stream outlasts the rest.
 type rest struct {

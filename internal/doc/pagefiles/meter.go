@@ -40,8 +40,9 @@ func (m *pageMeter) Write(p []byte) (int, error) {
 func (m *pageMeter) step(b byte) int {
 	switch {
 	case m.place == afterBackslash && b == 'u':
+		const hexDigits = 4 // that follow, and will each add one
 		m.place = inString
-		return -len("XXXX")
+		return -hexDigits
 	case m.place == afterBackslash:
 		m.place = inString
 		return 0

@@ -4,13 +4,14 @@
 // A connection is probed for one of five reasons, which differ only in how long the answer may take:
 //
 //	reason                                      after silence of   the answer may take
-//	somebody waits for the peer                 QuietTime          probeTime
-//	somebody asks whether it is there           QuietTime          patientTime before a test of the path
+//	a caller waits for the peer (Expect)        QuietTime          probeTime
+//	a caller checks that it is there (Ask)      QuietTime          patientTime before a test of the path
 //	the peer answers on a newer connection      none               replacedTime
 //	the muxer's ping has had no answer          idleTime           patientTime
 //	the peer holds a reservation for this host  heldTime           QuietTime before a test of the path, and after it
 //
-// The delay of the path is added to each.
+// The delay of the path is added to each. No second connection can test an inbound or relayed path, so Ask waits
+// idleTime longer there.
 //
 // Invariant: a connection is dead only if nothing has moved on it since an unanswered probe began, or if its peer has
 // abandoned it.
@@ -82,7 +83,7 @@ type EventKind int
 // The kinds of events.
 const (
 	Look      EventKind = iota // only the time and the readings are new
-	Expect                     // somebody waits for the peer, and nothing comes
+	Expect                     // a caller waits for the peer, and nothing comes
 	Ask                        // the same, but that caller would rather sit out an outage than lose the connection
 	Hold                       // the peer holds a reservation for this host
 	Release                    // it does so no longer
@@ -187,7 +188,7 @@ func (m *Machine) State() State {
 	return state
 }
 
-// Settled reports whether each connection that somebody waits for has shown life or is closed.
+// Settled reports whether each connection that a caller waits for has shown life or is closed.
 func (m *Machine) Settled() bool {
 	return !slices.ContainsFunc(m.links, func(l *link) bool { return l.stage != unprobed && !l.routine })
 }
