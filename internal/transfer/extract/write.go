@@ -32,7 +32,7 @@ func (u *update) newWriter() *writer {
 	return &writer{update: u, changed: make(map[string]bool), inherited: make(map[string]inheritance)}
 }
 
-// write deletes some paths, and carries out the steps. The parts and the journal are synced before the first change, so
+// write carries out the steps, and deletes some paths. The parts and the journal are synced before the first change, so
 // that after a crash every file under its final name is complete, and the next attempt knows it for the download's own.
 func (u *update) write(steps []Step, deletions []string) error {
 	w := u.newWriter()
@@ -57,11 +57,7 @@ func (u *update) write(steps []Step, deletions []string) error {
 		return err
 	}
 
-	// Change the target. Deletions come first, since the volume may not tell a new name from a deleted one.
-	err = w.deleteAll(deletions)
-	if err == nil {
-		err = w.each(steps, w.commit)
-	}
+	err = w.change(steps, deletions)
 
 	// Finish the folders from the bottom up, since a final mode may forbid entering one. This follows a failure too,
 	// which must leave no read-only folder writable.
