@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
-	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
 )
 
 // pathsShown is how many paths an error names.

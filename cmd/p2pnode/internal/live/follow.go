@@ -6,19 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
-	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
-	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
@@ -70,30 +68,14 @@ type Follower struct {
 	unscanned bool              // a scan is due without an event: the last was cut short, or new folders need their watches
 }
 
-// Selection returns mirror.Options.Wants for .gitignore-style patterns: a path is wanted if it or a folder
-// above it matches. The journals of a wanted database are wanted too, since it may be corrupt without them.
+// Selection returns mirror.Options.Wants for .gitignore-style patterns.
 func Selection(dir string, patterns []string) (func(path string, dir bool) bool, error) {
 	ignoresCase := sync.OnceValue(func() bool { return naming.IgnoresCase(dir) })
-	o := ignore.Options{Exclude: patterns, Selects: true, IgnoresCase: func(string) bool { return ignoresCase() }}
-	top, err := ignore.Open(dir, o.Rooted(dir))
-	if err != nil || len(patterns) == 0 {
-		return nil, err
+	o := ignore.Options{Exclude: patterns, IgnoresCase: func(string) bool { return ignoresCase() }}
+	if len(patterns) == 0 {
+		return nil, nil
 	}
-
-	matches := func(path string, dir bool) bool {
-		rules, names := top, strings.Split(path, "/")
-		for i, name := range names {
-			if rules.Excludes(name, dir || i < len(names)-1) {
-				return true
-			}
-			rules, _ = rules.Enter(name) // it reads no file
-		}
-		return false
-	}
-	return func(path string, dir bool) bool {
-		database, isJournal := scan.DatabaseOf(path)
-		return matches(path, dir) || (isJournal && !dir && matches(database, false))
-	}, nil
+	return o.Rooted(dir).Select(dir)
 }
 
 // Kept returns the folder that holds the user's edits, or "" if there are none.

@@ -11,9 +11,9 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
-	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 

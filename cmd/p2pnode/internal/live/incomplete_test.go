@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
+	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 

@@ -7,9 +7,9 @@ import (
 	"io"
 	"os"
 
-	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
 	"github.com/p2pnode/p2pnode/internal/fsio/filename"
+	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
 )
 
 // Source is a file, folder or stream that the user has named.

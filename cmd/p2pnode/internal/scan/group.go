@@ -4,26 +4,15 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 )
-
-// journalSuffixes name the files that SQLite and DuckDB keep beside a database.
-func journalSuffixes() []string { return []string{"-wal", "-shm", "-journal", ".wal"} }
-
-// DatabaseOf returns the name of the database to which a file belongs, if its name is that of a journal.
-func DatabaseOf(name string) (database string, isJournal bool) {
-	for _, suffix := range journalSuffixes() {
-		if stem, ok := strings.CutSuffix(name, suffix); ok {
-			return stem, true
-		}
-	}
-	return name, false
-}
 
 // companions returns the names of a file's database group, the database first: the file itself, and those members (the
 // database and its journals) that exist in either version of the folder.
 func companions(name string, n, last *Node) (names []string) {
-	database, _ := DatabaseOf(name)
-	for _, suffix := range slices.Insert(journalSuffixes(), 0, "") {
+	database, _ := filename.DatabaseOf(name)
+	for _, suffix := range slices.Insert(filename.JournalSuffixes(), 0, "") {
 		if other := database + suffix; other == name || n.Find(other) != nil || last.Find(other) != nil {
 			names = append(names, other)
 		}
@@ -33,7 +22,7 @@ func companions(name string, n, last *Node) (names []string) {
 
 // isJournal reports whether the folder n has a file of that name, beside its database.
 func (n *Node) isJournal(name string) bool {
-	database, ok := DatabaseOf(name)
+	database, ok := filename.DatabaseOf(name)
 	return ok && n.Find(database) != nil && n.Find(name) != nil && !n.Find(name).IsDir
 }
 
@@ -41,7 +30,7 @@ func (n *Node) isJournal(name string) bool {
 func isDatabase(name string, n, last *Node) bool {
 	return slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, path.Ext(name)) ||
 		len(companions(name, n, last)) > 1 ||
-		slices.ContainsFunc(journalSuffixes(), func(suffix string) bool { return n.hides(name + suffix) })
+		slices.ContainsFunc(filename.JournalSuffixes(), func(suffix string) bool { return n.hides(name + suffix) })
 }
 
 // A storeKind describes one kind of store: a folder, such as a git repository or a LevelDB database, whose files are
@@ -96,6 +85,6 @@ func matchesAny(patterns, name string) bool {
 
 // revealsGroup reports whether a name helps to recognize a database or a store.
 func revealsGroup(name string) bool {
-	_, isJournal := DatabaseOf(name)
+	_, isJournal := filename.DatabaseOf(name)
 	return isJournal || slices.ContainsFunc(storeKinds(), func(k storeKind) bool { return slices.Contains(k.markers, name) })
 }

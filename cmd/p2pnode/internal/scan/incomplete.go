@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 )
 
 // An exclusion must not tear a database or a store apart. While an excluded member holds data, the other members are
@@ -45,7 +47,7 @@ func (w *Watch) neededByStore(dir string, excluded []string) string {
 // Inside a store it only notes the journal, and leaveStore then holds back the whole store.
 func (w *Watch) holdDatabases(dir string, n, last *Node, rules lazyRules) {
 	for _, journal := range n.Hidden {
-		database, isJournal := DatabaseOf(journal)
+		database, isJournal := filename.DatabaseOf(journal)
 		member := filepath.Join(dir, journal)
 		if e := n.Find(database); !isJournal || e == nil || e.IsDir || !isHot(member) {
 			continue

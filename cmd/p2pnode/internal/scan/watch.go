@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/watch"
+	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
 	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 )
 

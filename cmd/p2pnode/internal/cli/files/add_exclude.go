@@ -8,7 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan"
-	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/scan/ignore"
+	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
 )
 
 // contentFlags choose the files that add and share take, and what they record of them.

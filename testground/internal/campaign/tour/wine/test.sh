@@ -10,7 +10,7 @@ trap '"$here/wine.sh" --stop; rm -rf "$scratch"' EXIT
 for_windows() { CGO_ENABLED=0 GOOS=windows GOARCH=amd64 go "$@"; }
 
 if [ "${1:-}" = -short ]; then
-	packages=(./internal/fsio/outfile ./cmd/p2pnode/internal/scan/ignore ./internal/fsio/volume)
+	packages=(./internal/fsio/outfile ./internal/fsio/ignore ./internal/fsio/volume)
 else
 	mapfile -t packages <"$here/packages.txt"
 fi
