@@ -178,6 +178,12 @@ func (p *Process) Wait() error {
 	return p.err
 }
 
+// Used waits for the end of the process, and returns the CPU time that it and its ended children have used.
+func (p *Process) Used() time.Duration {
+	<-p.done
+	return p.cmd.ProcessState.UserTime() + p.cmd.ProcessState.SystemTime()
+}
+
 // Signal sends a signal, unless the process has ended.
 func (p *Process) Signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
 

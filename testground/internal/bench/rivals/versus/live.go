@@ -182,22 +182,35 @@ func surround(before, after string) func(path string) error {
 	}
 }
 
+// appendLine measures the smallest change.
+func (g *group) appendLine(ctx context.Context) error {
+	line, err := g.change(ctx, "net/http/server.go", surround("", "// one more line\n"))
+	if err != nil {
+		return err
+	}
+	g.record("a line appended to one file of 11,000", "kB", score.AtMost(10), line.both/1e3)
+	g.record("the same: CPU of the publisher", "s", score.AtMost(0.2), line.cpu[0])
+	g.record("the same: CPU of the follower", "s", score.AtMost(0.2), line.cpu[1])
+	g.record("the same: delay", "s", score.AtMost(2), line.seconds)
+	return nil
+}
+
+func (v *versus) noteLiveFolders() {
+	v.table.note("Live folders: Go's `src`, in network namespaces with %s round trip. Bytes are those of the publisher's IP packets. Syncthing has its default delay of 10 s; `rsync -az --delete` starts at the moment of the change.", crowdRTT)
+}
+
 func (v *versus) liveEdits(ctx context.Context) error {
-	v.table.note("Live folders: Go's `src`, in network namespaces with %s round trip. Bytes are those of the publisher's IP packets. Syncthing has its default delay of 10 s; `rsync -a --delete` starts at the moment of the change.", crowdRTT)
+	v.noteLiveFolders()
 	return v.eachSyncer(ctx, v.syncers(), "", 2, func(g *group) error {
 		_, err := g.add(ctx, "large0", liveFileSize, 1)
 		for i := 0; i < v.n && err == nil; i++ {
 			old, name := g.sites[0].path(fmt.Sprint("large", i)), fmt.Sprint("large", i+1)
-			line, err1 := g.change(ctx, "net/http/server.go", surround("", "// one more line\n"))
+			err1 := g.appendLine(ctx)
 			renamed, err2 := g.change(ctx, name, func(path string) error { return os.Rename(old, path) })
 			shifted, err3 := g.change(ctx, name, surround("x", ""))
 			if err := errors.Join(err1, err2, err3); err != nil {
 				return err
 			}
-			g.record("a line appended to one file of 11,000", "kB", score.AtMost(200), line.both/1e3)
-			g.record("the same: CPU of the publisher", "s", score.AtMost(0.2), line.cpu[0])
-			g.record("the same: CPU of the follower", "s", score.AtMost(0.2), line.cpu[1])
-			g.record("the same: delay", "s", score.AtMost(2), line.seconds)
 			g.record("a file of 100 MB renamed", "kB", score.AtMost(70), renamed.both/1e3)
 			g.record("one byte inserted at its start", "MB", score.AtMost(2.2), shifted.both/1e6)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -18,8 +17,8 @@ import (
 type site struct {
 	*netns.Host
 	home    string
-	process *process.Process // nil for a client of rsync
-	pulled  float64          // CPU seconds of those clients
+	process *process.Process // nil if the site only pulls
+	pulled  float64          // CPU seconds of its pulls
 }
 
 func (s *site) path(at string) string { return filepath.Join(s.home, "folder", at) }
@@ -32,6 +31,16 @@ func (s *site) command(binary string, args ...string) process.Command {
 func (s *site) start(ctx context.Context, binary string, args ...string) (err error) {
 	s.process, err = process.Start(ctx, s.command(binary, args...))
 	return err
+}
+
+// pull runs a receiver's command to its end.
+func (s *site) pull(ctx context.Context, binary string, args ...string) error {
+	p, err := process.Start(ctx, s.command(binary, args...))
+	if err != nil {
+		return err
+	}
+	s.pulled += p.Used().Seconds()
+	return p.Wait()
 }
 
 func (s *site) remove() {
@@ -123,8 +132,12 @@ func startSyncthing(ctx context.Context, sites []*site) error {
 }
 
 func startRsync(ctx context.Context, sites []*site) error {
-	s := sites[0]
-	config := fmt.Appendf(nil, "log file = /dev/stdout\nreverse lookup = no\nuse chroot = no\nuid = 0\n[f]\npath = %s\n", s.path(""))
+	return serveRsync(ctx, sites[0], fmt.Sprintf("[f]\npath = %s\n", sites[0].path("")))
+}
+
+// serveRsync starts a daemon with the modules of a configuration file.
+func serveRsync(ctx context.Context, s *site, modules string) error {
+	config := []byte("log file = /dev/stdout\nreverse lookup = no\nuse chroot = no\nuid = 0\n" + modules)
 	err := os.WriteFile(filepath.Join(s.home, "rsyncd.conf"), config, 0o600)
 	if err == nil {
 		err = s.start(ctx, "rsync", "--daemon", "--no-detach", "--config=rsyncd.conf")
@@ -136,12 +149,5 @@ func startRsync(ctx context.Context, sites []*site) error {
 }
 
 func pullRsync(ctx context.Context, from, to *site) error {
-	cmd := exec.CommandContext(ctx, "rsync", "-a", "--delete", fmt.Sprintf("rsync://%s/f/", from.Addr()), to.path(""))
-	cmd.Stderr = os.Stderr
-	if err := to.Do(cmd.Start); err != nil {
-		return err
-	}
-	err := cmd.Wait()
-	to.pulled += (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
-	return err
+	return to.pull(ctx, "rsync", "-az", "--delete", fmt.Sprintf("rsync://%s/f/", from.Addr()), to.path(""))
 }

@@ -6,8 +6,9 @@
 //	go run ./versus -scale                   also a file of 10 GiB
 //	go run ./versus -before OLD -run add     an older p2pnode in Kubo's and croc's place
 //	go run ./versus -run lines -cells 7      one cell of the matrix of bad lines
+//	go run ./versus -run versions -pair A,B  updates beside rsync, also from file or folder A to B
 //
-// The wide-area, swarm and live rows use emulated links in network namespaces, and croc runs in a namespace
+// The wide-area, swarm, live and versions rows use emulated links in network namespaces, and croc runs in a namespace
 // without a route out. These rows need root on Linux.
 //
 // Kubo has its defaults, the profile "test" and no routing, so the daemons know only each other.
@@ -17,6 +18,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -51,11 +53,13 @@ type versus struct {
 	idle       time.Duration // before a daemon counts as idle
 	wan        wide
 	queues     string        // of the routers in a swarm
-	rows       regexp.Regexp // selects among those of links, lines, neighbour, crowd and gateway
+	rows       regexp.Regexp // selects among those of links, lines, neighbour, crowd, versions and gateway
 	rivals     string        // on links and in crowds
 	linkMiB    int64
-	cells      []int // seeds of lines
-	together   int   // cells that run at once
+	cells      []int       // seeds of lines
+	together   int         // cells that run at once
+	seed       uint64      // of the pairs of versions
+	named      [][2]string // the paths of further pairs
 	table      table
 	log        io.Writer
 }
@@ -82,6 +86,7 @@ var scenarios = []scenario{
 	{"livecrowd", (*versus).liveCrowd},
 	{"liveidle", (*versus).liveIdle},
 	{"livemany", (*versus).liveMany},
+	{"versions", (*versus).versions},
 	{"gateway", (*versus).gateway},
 	{"rpc", (*versus).rpc},
 	{"memory", (*versus).memory},
@@ -108,7 +113,7 @@ func run(ctx context.Context, args []string) error {
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
 	flags.StringVar(&v.croc, "croc", "", "croc binary (default: build it)")
 	before := flags.String("before", "", "an older p2pnode `binary` that takes the place of Kubo, croc and Syncthing")
-	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,links,lines,neighbour,paths,crowd,live,livecrowd,liveidle,livemany,gateway,rpc,memory,provide (default: all)")
+	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,links,lines,neighbour,paths,crowd,live,livecrowd,liveidle,livemany,versions,gateway,rpc,memory,provide (default: all)")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	scale := flags.Bool("scale", false, "also send a file of ten times the size")
 	sizeMiB := flags.Int64("size", 1024, "size of the large file in MiB")
@@ -120,10 +125,12 @@ func run(ctx context.Context, args []string) error {
 	flags.Float64Var(&v.wan.mbit, "wan-mbit", 100, "rate of the wide area in Mbit/s")
 	flags.StringVar(&v.queues, "queues", "100ms,50ms,300ms,500ms", "lengths of the routers' queues in a swarm; Kubo, which needs minutes, gets only the first")
 	flags.Int64Var(&v.linkMiB, "link-size", 20, "size in MiB of the file that is sent over links")
-	flags.TextVar(&v.rows, "rows", regexp.MustCompile(""), "`regexp` that selects the rows of links, lines, neighbour, crowd and gateway")
+	flags.TextVar(&v.rows, "rows", regexp.MustCompile(""), "`regexp` that selects the rows of links, lines, neighbour, crowd, versions and gateway")
 	flags.StringVar(&v.rivals, "rivals", "bbr,croc,kubo,syncthing,libtorrent", "rivals on links and in crowds")
 	cells := flags.String("cells", "1-60", "`seeds` of the cells of lines, such as 7 or 1-20,33")
 	flags.IntVar(&v.together, "together", 8, "number of cells of lines that run at once")
+	flags.Uint64Var(&v.seed, "seed", 1, "seed of the generated pairs of versions")
+	flags.Func("pair", "two files or folders `OLD,NEW` that versions also sends, under the name of NEW; repeatable", v.addPair)
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -145,7 +152,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	defer os.RemoveAll(v.dir)
-	if err := v.build(ctx, *ourBinary, *kuboBinary, *before); err != nil {
+	if err := v.build(ctx, *ourBinary, *kuboBinary, *before, *only != "versions" || *scale); err != nil {
 		return err
 	}
 	if err := v.unload(ctx); err != nil {
@@ -207,11 +214,11 @@ func (v *versus) unload(ctx context.Context) error {
 	if runtime.GOOS != "linux" {
 		return nil
 	}
-	return errors.Join(evict(ctx, v.ours.binary), evict(ctx, v.kubo.binary))
+	return errors.Join(evict(ctx, v.ours.binary), evict(ctx, cmp.Or(v.kubo.binary, v.ours.binary)))
 }
 
 // build builds the binaries that were not given.
-func (v *versus) build(ctx context.Context, ours, kubo, before string) (err error) {
+func (v *versus) build(ctx context.Context, ours, kubo, before string, needsKubo bool) (err error) {
 	if ours == "" {
 		if ours, err = process.Build(ctx, v.dir); err != nil {
 			return err
@@ -222,7 +229,7 @@ func (v *versus) build(ctx context.Context, ours, kubo, before string) (err erro
 		v.kubo.name = "before"
 		return nil
 	}
-	if kubo == "" {
+	if kubo == "" && needsKubo {
 		if kubo, err = external.BuildKubo(ctx, v.dir); err != nil {
 			return err
 		}

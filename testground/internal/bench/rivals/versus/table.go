@@ -35,6 +35,7 @@ type table struct {
 	rows   []score.Row
 	sends  []score.Row // beside croc
 	lives  []score.Row // beside Syncthing and rsync
+	copies []score.Row // beside rsync
 	links  []score.Row // beside plain TCP and all rivals
 	crowds []score.Row // beside libtorrent and Kubo
 	serves []score.Row // beside Kubo and nginx
@@ -70,6 +71,12 @@ func (t *table) markdown(heading string) string {
 		r.Rival = strings.ToLower(watcher)
 		live.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of(r.Rival).String(), r.Others.Of("rsync").String(), r.Ratio(), r.Goal.String(), r.Verdict())
 	}
+	versions := report.NewTable("Versions", "Unit", "p2pnode", "rsync -z", "before", "p2pnode ÷ rsync", "p2pnode ÷ before", "Goal", "")
+	for _, r := range t.copies {
+		byBefore := r
+		byBefore.Rival = "before"
+		versions.Add(r.What, r.Unit, r.Ours.String(), r.Others.Of("rsync").String(), r.Others.Of("before").String(), r.Ratio(), byBefore.Ratio(), r.Goal.String(), r.Verdict())
+	}
 	links := report.NewTable("Link", "Unit", "p2pnode", "TCP with BBR", "croc", "Syncthing", rival, "p2pnode ÷ croc", "Goal", "")
 	for _, r := range t.links {
 		of := func(name string) string { return r.Others.Of(name).String() }
@@ -94,11 +101,11 @@ func (t *table) markdown(heading string) string {
 		}
 		gateway.Add(r.What, r.Ours.String(), r.Others.Of(usualWay).String(), r.Others.Of(nginxName).String(), byKubo.Ratio(), byNginx.Ratio(), goal, r.Verdict())
 	}
-	legend := "\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against croc, Syncthing or the better of Kubo's ways.\n"
+	legend := "\nMedian (minimum–maximum). The ratio, and a goal marked ×, are against croc, Syncthing, rsync or the better of Kubo's ways.\n"
 	if len(t.notes) > 0 {
 		legend += "\n- " + strings.Join(t.notes, "\n- ") + "\n"
 	}
-	return heading + kubo.String() + croc.String() + live.String() + links.String() + crowds.String() + lines.String() + gateway.String() + legend
+	return heading + kubo.String() + croc.String() + live.String() + versions.String() + links.String() + crowds.String() + lines.String() + gateway.String() + legend
 }
 
 // goalOf returns a row's goal. A ratio to a rival is no goal beside an older build.
@@ -120,7 +127,7 @@ func baselineCell(r score.Row) string {
 func heading(ctx context.Context, v *versus, flags *flag.FlagSet) string {
 	command := "versus"
 	flags.Visit(func(f *flag.Flag) {
-		if !slices.Contains([]string{"p2pnode", "kubo", "croc", "before", "out"}, f.Name) { // where things lie says nothing
+		if !slices.Contains([]string{"p2pnode", "kubo", "croc", "before", "out", "pair"}, f.Name) { // where things lie says nothing
 			command += strings.TrimSuffix(fmt.Sprintf(" -%s %s", f.Name, f.Value), " true")
 		}
 	})
