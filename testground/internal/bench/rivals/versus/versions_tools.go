@@ -36,7 +36,7 @@ func (build side) courier() courier {
 		return err
 	}
 	offer := func(ctx context.Context, sender *site, p pair, version int) ([]string, error) {
-		text, err := process.Run(ctx, sender.command(build.binary, "share", "-q", p.paths[version]))
+		text, err := process.Run(ctx, sender.command(build.binary, "share", "-q", "--exclude", "!*", p.paths[version])) // with its secrets
 		return []string{"get", "-q", strings.TrimSpace(text), "-o", copyName}, err
 	}
 	return courier{build.name, build.binary, serve, offer}
