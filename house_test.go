@@ -164,7 +164,7 @@ var (
 		"internal/crdt/pack", "internal/crdt/reconcile", "internal/crdt/wire",
 		"internal/dht/keyspace",
 		"internal/doc/docvalue", "internal/doc/quill",
-		"internal/exchange/alarm", "internal/exchange/bitswap", "internal/exchange/engine", "internal/exchange/exchangetest",
+		"internal/exchange/alarm", "internal/exchange/bitswap", "internal/exchange/delta", "internal/exchange/engine", "internal/exchange/exchangetest",
 		"internal/exchange/fetch", "internal/exchange/flow", "internal/exchange/frame", "internal/exchange/leafset",
 		"internal/exchange/machine", "internal/exchange/partial", "internal/exchange/skeleton", "internal/exchange/swarm",
 		"internal/exchange/upload", "internal/exchange/web", "internal/exchange/wire",

@@ -40,6 +40,18 @@ func Decode(buf []byte) (Frame, error) {
 		f = HaveTail{p.channel(), p.number(), p.size()}
 	case typeSlice:
 		f = p.slice()
+	case typeDescribe:
+		f = Describe{p.channel(), p.number(), p.level(), p.spans()}
+	case typeFill:
+		f = p.fill()
+	case typePieces:
+		f = p.pieces()
+	case typePatch:
+		f = Patch{p.channel(), p.number(), p.bytes(p.Len())}
+	case typePacked:
+		f = Packed{p.Bytes(p.Len())}
+	case typeFeatures:
+		f = Features{Deltas: p.Uvarint()&1 != 0} // later flags mean nothing yet
 	case typeCancel:
 		f = Cancel{p.channel(), p.ranges()}
 	case typeGot:

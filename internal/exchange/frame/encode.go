@@ -33,7 +33,7 @@ func (w *Writer) Write(frames ...Frame) error { return w.WriteSeq(slices.Values(
 func (w *Writer) WriteSeq(frames iter.Seq[Frame]) error {
 	for f := range frames {
 		w.head = f.encode(w.head[:0])
-		data := leafData(f)
+		data := DataOf(f)
 		size := len(w.head) + len(data)
 		if size > SizeMax {
 			return fmt.Errorf("write frame of %d bytes: %w", size, ErrLimit)
@@ -49,8 +49,8 @@ func (w *Writer) WriteSeq(frames iter.Seq[Frame]) error {
 	return nil
 }
 
-// leafData returns the bytes that encode leaves out.
-func leafData(f Frame) []byte {
+// DataOf returns the bytes at the end of a frame that are written without a copy, or nil.
+func DataOf(f Frame) []byte {
 	switch f := f.(type) {
 	case Block:
 		return f.Data
@@ -58,22 +58,28 @@ func leafData(f Frame) []byte {
 		return f.Data
 	case Part:
 		return f.Data
+	case Patch:
+		return f.Data
+	case Packed:
+		return f.Data
 	}
 	return nil
 }
 
-func (f Request) encode(b encoder) encoder { return b.on(typeRequest, f.Channel).ranges(f.Ranges) }
-func (f Cancel) encode(b encoder) encoder  { return b.on(typeCancel, f.Channel).ranges(f.Ranges) }
-func (f Got) encode(b encoder) encoder     { return b.on(typeGot, f.Channel).ranges(f.Ranges) }
-func (f Close) encode(b encoder) encoder   { return b.on(typeClose, f.Channel) }
-func (f Have) encode(b encoder) encoder    { return b.on(typeHave, f.Channel).ranges(f.Ranges) }
-func (f Block) encode(b encoder) encoder   { return b.on(typeBlock, f.Channel).numbers(f.Number) }
-func (f End) encode(b encoder) encoder     { return b.on(typeEnd, f.Channel).numbers(int(f.Reason)) }
-func (f Allow) encode(b encoder) encoder   { return append(b, typeAllow).numbers(f.Size) }
-func (Idle) encode(b encoder) encoder      { return append(b, typeIdle) }
-func (f Offer) encode(b encoder) encoder   { return append(b, typeOffer).cid(f.Root).varint(f.Size) }
-func (Ping) encode(b encoder) encoder      { return append(b, typePing) }
-func (f Pong) encode(b encoder) encoder    { return append(b, typePong).varint(f.Clock) }
+func (f Request) encode(b encoder) encoder  { return b.on(typeRequest, f.Channel).ranges(f.Ranges) }
+func (f Cancel) encode(b encoder) encoder   { return b.on(typeCancel, f.Channel).ranges(f.Ranges) }
+func (f Got) encode(b encoder) encoder      { return b.on(typeGot, f.Channel).ranges(f.Ranges) }
+func (f Close) encode(b encoder) encoder    { return b.on(typeClose, f.Channel) }
+func (f Have) encode(b encoder) encoder     { return b.on(typeHave, f.Channel).ranges(f.Ranges) }
+func (f Block) encode(b encoder) encoder    { return b.on(typeBlock, f.Channel).numbers(f.Number) }
+func (f End) encode(b encoder) encoder      { return b.on(typeEnd, f.Channel).numbers(int(f.Reason)) }
+func (f Allow) encode(b encoder) encoder    { return append(b, typeAllow).numbers(f.Size) }
+func (Idle) encode(b encoder) encoder       { return append(b, typeIdle) }
+func (f Offer) encode(b encoder) encoder    { return append(b, typeOffer).cid(f.Root).varint(f.Size) }
+func (Ping) encode(b encoder) encoder       { return append(b, typePing) }
+func (f Pong) encode(b encoder) encoder     { return append(b, typePong).varint(f.Clock) }
+func (Packed) encode(b encoder) encoder     { return append(b, typePacked) }
+func (f Features) encode(b encoder) encoder { return append(b, typeFeatures).flag(f.Deltas) }
 
 func (f Resume) encode(b encoder) encoder {
 	return b.on(typeResume, f.Channel).numbers(f.Number, f.Offset)

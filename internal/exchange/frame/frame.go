@@ -15,6 +15,8 @@
 //	0x16 Pull     channel, number, tail
 //	0x17 GotTail  channel, number, tail
 //	0x18 Numbering channel, 32 bytes of hash
+//	0x19 Describe channel, number, level, spans
+//	0x1a Fill     channel, number, spans
 //	0x20 Nodes    channel, items to the end of the frame: 2×length, bytes, of a node,
 //	              or 2×count+1 of leaves
 //	0x21 Index    channel, nodes, leaves, pushed
@@ -27,11 +29,16 @@
 //	0x28 Part     channel, number, size, offset, bytes to the end of the frame
 //	0x29 HaveTail channel, number, tail
 //	0x2a Slice    channel, number, size, offset, flags (1 more), 32 bytes of state, bytes to the end of the frame
+//	0x2b Pieces   channel, number, size, level, to the end of the frame: length-1, sum
+//	0x2c Patch    channel, number, zstd to the end of the frame
+//	0x2d Packed   zstd of frames with their lengths, to the end of the frame
 //	0x30 Offer    root, size
 //	0x31 Ping
 //	0x32 Pong     clock
+//	0x33 Features flags (1 deltas)
 //	cid           length, binary CID
 //	ranges        n, n times: first minus the end of the previous range, count-1
+//	spans         ranges of bytes
 //
 // The decoder skips frames of unknown types, so a peer ignores one that it does not know. A new type needs a case in
 // internal/exchange/swarm/frames.go or exchange/frames.go, or its sender is reported, and a name in testground/internal/wiretap.
@@ -39,6 +46,7 @@ package frame
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"sort"
 
@@ -53,7 +61,8 @@ const Protocol = "/p2pnode/swarm/2"
 // Limits on frames.
 const (
 	// SizeMax is the largest frame in bytes: a block and its header.
-	SizeMax = block.SizeMax + 64
+	SizeMax     = block.SizeMax + HeadSizeMax
+	HeadSizeMax = 64
 	// RangesMax is how many ranges one frame may hold.
 	RangesMax = 4096
 	// StopsMax is how many stops an Open may hold.
@@ -80,6 +89,8 @@ const (
 	typePull      = 0x16
 	typeGotTail   = 0x17
 	typeNumbering = 0x18
+	typeDescribe  = 0x19
+	typeFill      = 0x1a
 	typeNodes     = 0x20
 	typeIndex     = 0x21
 	typeHave      = 0x22
@@ -91,14 +102,18 @@ const (
 	typePart      = 0x28
 	typeHaveTail  = 0x29
 	typeSlice     = 0x2a
+	typePieces    = 0x2b
+	typePatch     = 0x2c
+	typePacked    = 0x2d
 	typeOffer     = 0x30
 	typePing      = 0x31
 	typePong      = 0x32
+	typeFeatures  = 0x33
 )
 
 // Frame is one of the types below.
 type Frame interface {
-	// encode appends the frame to b, without its length and without the data of a Block, Part or Slice.
+	// encode appends the frame to b, without its length and without what DataOf returns.
 	encode(b encoder) encoder
 }
 
@@ -240,6 +255,20 @@ type Offer struct {
 	Root cid.Cid
 	Size int64 // bytes of all blocks, 0 if unknown
 }
+
+// Features begins a control stream, and says which optional frames its sender understands.
+type Features struct {
+	Deltas bool // Describe, Fill and Packed
+}
+
+// Packed is data frames of one reply, compressed together.
+type Packed struct{ Data []byte }
+
+// PackedSizeMax is how many bytes of frames a Packed may expand to: the largest frame and its length.
+const PackedSizeMax = SizeMax + binary.MaxVarintLen32
+
+// IsPacked reports whether a frame that begins with this byte is a Packed. Its reader expands it as it arrives.
+func IsPacked(first byte) bool { return first == typePacked }
 
 // Ping asks for a Pong.
 type Ping struct{}

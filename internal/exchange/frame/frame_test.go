@@ -43,6 +43,11 @@ func randomFrame(t testing.TB, rng *rand.Rand, kind int) frame.Frame {
 	for end := 0; rng.IntN(10) > 0; end = ranges[len(ranges)-1].First + ranges[len(ranges)-1].Count {
 		ranges = append(ranges, frame.Range{First: end + rng.IntN(300), Count: 1 + rng.IntN(300)})
 	}
+	var spans []frame.Span
+	for _, r := range ranges {
+		spans = append(spans, frame.Span{Start: r.First, End: r.First + r.Count})
+	}
+	level := frame.Coarse + frame.Level(channel%3)
 	switch kind {
 	case 0:
 		f := frame.Open{Channel: channel, Root: c(), Nodes: rng.IntN(2) == 0, From: rng.IntN(1000), Leaves: rng.IntN(1000), Credit: rng.IntN(1 << 24)}
@@ -101,13 +106,29 @@ func randomFrame(t testing.TB, rng *rand.Rand, kind int) frame.Frame {
 		f := frame.Numbering{Channel: channel}
 		copy(f.Sum[:], data())
 		return f
+	case 21:
+		return frame.Describe{Channel: channel, Number: rng.IntN(1 << 20), Level: level, Spans: spans}
+	case 22:
+		return frame.Fill{Channel: channel, Number: rng.IntN(1 << 20), Spans: append(spans, frame.Span{Start: 1 << 20, End: block.SizeMax})}
+	case 23:
+		f := frame.Pieces{Channel: channel, Number: rng.IntN(1 << 20), Size: rng.IntN(block.SizeMax), Level: level}
+		for _, s := range spans {
+			f.Pieces = append(f.Pieces, frame.Piece{Size: s.Size(), Sum: rng.Uint64N(1 << (8 * level.SumSize()))})
+		}
+		return f
+	case 24:
+		return frame.Patch{Channel: channel, Number: rng.IntN(1 << 20), Data: data()}
+	case 25:
+		return frame.Packed{Data: data()}
+	case 26:
+		return frame.Features{Deltas: rng.IntN(2) == 0}
 	case 12:
 		return []frame.Frame{frame.Idle{}, frame.Ping{}, frame.Pong{Clock: rng.Int64N(1 << 40)}}[rng.IntN(3)]
 	}
 	return frame.Offer{Root: c(), Size: rng.Int64N(1 << 50)}
 }
 
-const frameKinds = 21
+const frameKinds = 27
 
 func encodeFrames(t testing.TB, frames ...frame.Frame) []byte {
 	t.Helper()

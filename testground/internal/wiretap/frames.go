@@ -75,6 +75,18 @@ func frameType(f frame.Frame) (name string, count int64) {
 		return "HAVE_TAIL", 1
 	case frame.GotTail:
 		return "GOT_TAIL", 1
+	case frame.Describe:
+		return "DESCRIBE", 1
+	case frame.Pieces:
+		return "PIECES", 1
+	case frame.Fill:
+		return "FILL", 1
+	case frame.Patch:
+		return "PATCH", 1
+	case frame.Packed:
+		return "PACKED", 1
+	case frame.Features:
+		return "FEATURES", 1
 	case frame.Numbering:
 		return "NUMBERING", 1
 	case frame.Miss:
