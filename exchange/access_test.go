@@ -118,6 +118,7 @@ func TestRestrictedFetchIsSilent(t *testing.T) {
 			w.t.Errorf("the bitswap stranger heard %q", lines)
 		}
 		lines, _ := member.take()
+		lines = slices.DeleteFunc(lines, func(s string) bool { return strings.HasPrefix(s, "frame.Features") })
 		if len(lines) != 4 || slices.ContainsFunc(lines, func(s string) bool { return !strings.HasPrefix(s, "frame.End") }) {
 			w.t.Errorf("the swarm stranger heard %q", lines)
 		}

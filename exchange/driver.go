@@ -224,6 +224,10 @@ func (d *driver) begin(ctx context.Context, action machine.Action) {
 		d.async(ctx, func() any { return x.dial(ctx, a.Peer) })
 	case fetch.Probe:
 		d.probe(ctx, a.Peer)
+	case fetch.Match:
+		d.async(ctx, func() any { return x.match(ctx, a) })
+	case fetch.Build:
+		d.async(ctx, func() any { return x.build(ctx, a) })
 	case fetch.Join:
 		d.async(ctx, func() any { return x.join(ctx, a) })
 

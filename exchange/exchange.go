@@ -65,6 +65,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/exchange/engine"
 	"github.com/p2pnode/p2pnode/internal/exchange/machine"
+	"github.com/p2pnode/p2pnode/internal/exchange/pack"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
@@ -159,6 +160,9 @@ type Exchange struct {
 	stopped         chan struct{} // closed when the loop has ended
 	unsaved         *semaphore.Weighted
 	dials           *semaphore.Weighted
+	matching        *semaphore.Weighted // a slot for each core, to look up descriptions and build leaves
+	packing         *semaphore.Weighted // the same, to describe and compress
+	codec           pack.Codec
 	hashes          chan hashJob        // buffers a batch less one job
 	gathering       *semaphore.Weighted // held by the hasher that receives from hashes
 	up              *pacer              // paces sent blocks to the upload limit
@@ -223,6 +227,8 @@ func New(h host.Host, o Options) *Exchange {
 		stopped:         make(chan struct{}),
 		unsaved:         semaphore.NewWeighted(o.unsavedSizeMax),
 		dials:           semaphore.NewWeighted(dialsMax),
+		matching:        semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
+		packing:         semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
 		gathering:       semaphore.NewWeighted(1),
 		hashes:          make(chan hashJob, block.BatchSize()-1),
 		sliced:          newLeafCache(),

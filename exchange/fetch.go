@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 )
 
 // FetchOptions selects which blocks of a DAG to fetch, and their order. The zero value fetches all of them, rarest
@@ -25,6 +26,9 @@ type FetchOptions struct {
 	// Stops are left out, with everything below them. Only the first StopsMax count. Peers form a
 	// swarm only with those that leave out the same.
 	Stops []cid.Cid
+	// RootOnly fetches just the root, as a leaf, so that a changed node can travel as differences: see Session.Reuse. It
+	// overrides Stops.
+	RootOnly bool
 }
 
 // FetchDAG starts fetching and storing the DAG below root for the session's lifetime. It does
@@ -35,6 +39,9 @@ func (s *Session) FetchDAG(root cid.Cid, o FetchOptions) {
 		return
 	}
 	e := fetch.DAG{Session: s.id, Root: root, Eager: o.Eager, Stops: slices.Clone(o.Stops[:min(len(o.Stops), StopsMax)])}
+	if o.RootOnly {
+		e.Stops = skeleton.RootOnly(root)
+	}
 	switch {
 	case o.OnDemand:
 		e.Order = fetch.OnDemand

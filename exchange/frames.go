@@ -23,26 +23,13 @@ import (
 func (r *inStream) takeFrame(ctx context.Context, buf []byte) (blocks bool, err error) {
 	x, p := r.x, r.peer
 	f, err := frame.Decode(buf)
-	switch f := f.(type) {
-	case nil: // malformed, or of an unknown type
+	if f == nil { // malformed, or of an unknown type
 		return false, err
-	case frame.Nodes:
-		return true, x.takeNodes(ctx, p, f)
-	case frame.Index:
-		return false, x.takeIndex(ctx, p, f)
-	case frame.Block:
-		return true, x.takeLeaf(ctx, p, f, r.buffer)
-	case frame.Slice:
-		if err := r.leaves.WaitN(ctx, openLeaves); err != nil { // a few bytes may cost a review of the fetch
-			return false, err
-		}
-		return true, x.takeSlice(ctx, p, f)
-	case frame.Part:
-		if err := r.leaves.WaitN(ctx, openLeaves); err != nil { // a few bytes may cost a copy of a leaf
-			return false, err
-		}
-		return true, x.takePart(ctx, p, f)
 	}
+	if isData, err := r.takeData(ctx, f); isData {
+		return true, err
+	}
+
 	if err := r.leaves.WaitN(ctx, leavesOf(f)); err != nil {
 		return false, err
 	}
@@ -58,12 +45,46 @@ func (r *inStream) takeFrame(ctx context.Context, buf []byte) (blocks bool, err 
 	return false, x.post(ctx, func(ctx context.Context, d *driver) { d.receiveControl(ctx, p, r.stream, f) })
 }
 
+// takeData passes a frame of the data streams on, and reports whether it is one.
+func (r *inStream) takeData(ctx context.Context, f frame.Frame) (isData bool, err error) {
+	x, p := r.x, r.peer
+	switch f := f.(type) {
+	case frame.Nodes:
+		return true, x.takeNodes(ctx, p, f)
+	case frame.Index:
+		return true, x.takeIndex(ctx, p, f)
+	case frame.Block:
+		return true, x.takeLeaf(ctx, p, f, r.buffer)
+	case frame.Slice:
+		if err := r.leaves.WaitN(ctx, openLeaves); err != nil { // a few bytes may cost a review of the fetch
+			return true, err
+		}
+		return true, x.takeSlice(ctx, p, f)
+	case frame.Part:
+		if err := r.leaves.WaitN(ctx, openLeaves); err != nil { // a few bytes may cost a copy of a leaf
+			return true, err
+		}
+		return true, x.takePart(ctx, p, f)
+	case frame.Pieces:
+		return true, x.post(ctx, swarm.Described{Peer: p, Pieces: f})
+	case frame.Patch:
+		return true, x.post(ctx, swarm.Patched{Peer: p, Patch: f})
+	case frame.Packed: // we have stopped fetching from the peer
+		return true, nil
+	}
+	return false, nil
+}
+
 // leavesOf returns a frame's cost for the rate limit inbound.leaves: the number of leaves that the engine must look at.
 func leavesOf(f frame.Frame) int {
 	var list []frame.Range
 	switch f := f.(type) {
 	case frame.Open:
 		return openLeaves
+	case frame.Describe:
+		return 1 + len(f.Spans)
+	case frame.Fill:
+		return 1 + len(f.Spans)
 	case frame.Request:
 		list = f.Ranges
 	case frame.Cancel:

@@ -17,9 +17,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/internal/base/recycle"
 	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
-	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
-	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 	"github.com/p2pnode/p2pnode/internal/exchange/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
@@ -207,9 +205,8 @@ type inStream struct {
 	reader *wire.Reader
 
 	// The message that is being read.
-	data     []byte
-	buffer   *recycle.Buffer // of data; only a leaf's is ever released
-	isSource bool            // it may take long: we fetch from the peer, or it is a small frame
+	data   []byte
+	buffer *recycle.Buffer // of data; only a leaf's is ever released
 }
 
 // allocate returns the memory for a message, or for its beginning.
@@ -240,110 +237,6 @@ var errSlow = errors.New("message too slow")
 func isTimeout(err error) bool {
 	var timeout interface{ Timeout() bool }
 	return errors.As(err, &timeout) && timeout.Timeout()
-}
-
-// receiving tells the engine that have of a message's length bytes are here, size of them new.
-func (r *inStream) receiving(ctx context.Context, size, have, length int) {
-	if carriesFrames(r.stream) {
-		var head frame.Frame
-		if have < length { // the memory of a whole frame belongs to others
-			head = frame.DecodeHead(r.data[:have], length)
-		}
-		r.x.post(ctx, swarm.Receiving{Peer: r.peer, Size: size, Left: length - have, Head: head})
-	} else {
-		r.x.post(ctx, bitswap.Receiving{Peer: r.peer, Size: size, Left: length - have})
-	}
-}
-
-// timeLeft returns how long the next piece of a message may take, after have bytes have arrived in elapsed.
-func (r *inStream) timeLeft(have int, elapsed time.Duration) time.Duration {
-	if !r.isSource {
-		return timeFor(have) - elapsed
-	}
-	behind := elapsed - fetch.TimeAtRateMin(have)
-	return fetch.OutageMax - max(0, behind)
-}
-
-// read reads one message, reports its progress, and passes it to take. A small message never waits
-// for a large one, and counts against the download limit only if it holds blocks.
-func (r *inStream) read(ctx context.Context, take func(context.Context, []byte) (blocks bool, err error)) (err error) {
-	x, s := r.x, r.stream
-	s.SetReadDeadline(time.Time{}) // between messages a peer may be silent
-	length, err := r.reader.Length()
-	if err != nil {
-		return err
-	}
-
-	// A large message needs one of the peer's slots, which bound the memory that its unfinished messages hold.
-	r.isSource = carriesFrames(s)
-	if length > smallMax {
-		if err := r.bodies.Acquire(ctx, 1); err != nil {
-			return err
-		}
-		defer r.bodies.Release(1)
-		r.isSource = x.fetchesFrom(r.peer)
-		end := r.occupy()
-		defer func() { end(err) }()
-	}
-
-	// reserved is the memory that libp2p's resource manager has granted for this message. It grows with the buffer.
-	reserved := 0
-	defer func() { s.Scope().ReleaseMemory(reserved) }()
-
-	// pay waits until the download limit admits the first have bytes of the message.
-	begun := time.Now()
-	told, counted := begun, 0 // when the engine last heard of progress, and of how many bytes
-	paid := 0
-	pay := func(have int) {
-		if x.down.get() > 0 && !x.isNear(s.Conn()) {
-			// Time spent at our limit counts against neither the peer's deadline nor its idle timeout.
-			waiting := func() { r.receiving(ctx, 0, have, length) }
-			begun = begun.Add(x.down.pass(have-paid, ctx.Done(), waiting))
-		}
-		paid = have
-	}
-
-	// The callback runs before each read, with the bytes that have arrived and the size of the buffer. The
-	// deadline moves with those bytes, so a large message gets more time but must keep a minimum rate.
-	stepped, steppedAt := 0, begun
-	defer func() { r.data, r.buffer = nil, nil }()
-	buf, err := r.reader.BytesIn(r.allocate, length, func(have, size int) error {
-		if size <= reserved && have-stepped < stepSize && time.Since(steppedAt) < stepTime {
-			return nil
-		}
-
-		if size > reserved {
-			if err := s.Scope().ReserveMemory(size-reserved, network.ReservationPriorityMedium); err != nil {
-				return err
-			}
-			reserved = size
-		}
-		if length > smallMax {
-			pay(have)
-		}
-
-		now := time.Now()
-		stepped, steppedAt = have, now
-		elapsed := now.Sub(begun)
-		if now.Sub(told) > progressEvery {
-			r.receiving(ctx, have-counted, have, length)
-			told, counted = now, have
-		}
-		return s.SetReadDeadline(now.Add(r.timeLeft(have, elapsed)))
-	})
-	if isTimeout(err) {
-		return fmt.Errorf("%w: %w", errSlow, err)
-	}
-	if err != nil {
-		return err
-	}
-
-	// Pay for the last piece of a large message, or for all of a small one, which only now is known to hold blocks.
-	blocks, err := take(ctx, buf)
-	if blocks || length > smallMax {
-		pay(length)
-	}
-	return err
 }
 
 // takeMessage passes a bitswap message on: wants and presences at once and in order, blocks

@@ -18,7 +18,7 @@ func TestSourceMayBeSlowWithinLimits(t *testing.T) {
 		"a fast source":           {isSource: true, have: 1_000_000, elapsed: time.Second},
 		"a stranger at 40 kbit/s": {have: 300_000, elapsed: time.Minute, cutOff: true},
 	} {
-		r := inStream{isSource: c.isSource}
+		r := message{isSource: c.isSource}
 		left := r.timeLeft(c.have, c.elapsed)
 		if cutOff := left <= 0; cutOff != c.cutOff {
 			t.Errorf("%s: cut off is %t, want %t", name, cutOff, c.cutOff)

@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/exchange/bitswap"
+	"github.com/p2pnode/p2pnode/internal/exchange/delta"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
@@ -144,16 +146,12 @@ func (x *Exchange) serveLeaves(ctx context.Context, m *swarmPeer, a swarm.Serve,
 	defer out.done()
 	for i, c := range a.Cids {
 		data, ok := out.read(ctx, a.Peer, c)
-		switch number, offset := a.Numbers[i], a.Offsets[i]; {
-		case !ok || offset > len(data):
-			e.Missing = append(e.Missing, number)
-			continue
-		case offset == 0:
-			frames[i] = frame.Block{Channel: a.Channel, Number: number, Data: data}
-		default:
-			frames[i] = frame.Part{Channel: a.Channel, Number: number, Size: len(data), Offset: offset, Data: data[offset:]}
+		if ok {
+			frames[i], sizes[i] = x.answer(ctx, a, i, data)
 		}
-		sizes[i] = len(data) - a.Offsets[i]
+		if frames[i] == nil {
+			e.Missing = append(e.Missing, a.Numbers[i])
+		}
 		e.Size += sizes[i]
 	}
 	if len(e.Missing) == len(a.Cids) {
@@ -174,12 +172,56 @@ func (x *Exchange) serveLeaves(ctx context.Context, m *swarmPeer, a swarm.Serve,
 			}
 		}
 	}
-	err := x.writeData(ctx, m, e.Size, func(s *outStream) error {
-		_, err := s.send(ctx, e.Size, func() error { return s.frames.WriteSeq(wanted) })
+	packed, ended := x.packed(ctx, m, slices.Collect(wanted))
+	defer ended()
+	if packed.Data != nil {
+		e.Packed, wanted = len(packed.Data), slices.Values([]frame.Frame{packed})
+	}
+
+	size := cmp.Or(e.Packed, e.Size)
+	err := x.writeData(ctx, m, size, func(s *outStream) error {
+		_, err := s.send(ctx, size, func() error { return s.frames.WriteSeq(wanted) })
 		return err
 	})
 	e.Failed = err != nil
 	return e
+}
+
+// answer returns the frame that answers the request for the ith leaf of a reply, and its size, or nil. Spans beyond
+// the leaf stem from another peer's lie. They get no pieces, or the whole leaf in place of a patch.
+func (x *Exchange) answer(ctx context.Context, a swarm.Serve, i int, leaf []byte) (_ frame.Frame, size int) {
+	number, offset := a.Numbers[i], a.Offsets[i]
+	fits := func(spans []frame.Span) bool { return len(spans) == 0 || spans[len(spans)-1].End <= len(leaf) }
+	if a.Questions[i] != nil {
+		if x.packing.Acquire(ctx, 1) != nil {
+			return nil, 0
+		}
+		defer x.packing.Release(1)
+	}
+
+	switch q := a.Questions[i].(type) {
+	case frame.Describe:
+		f := frame.Pieces{Channel: a.Channel, Number: number, Size: len(leaf), Level: q.Level}
+		if fits(q.Spans) {
+			f.Pieces = delta.Describe(leaf, q.Spans, q.Level)
+		}
+		return f, f.EncodedSize()
+	case frame.Fill:
+		if !fits(q.Spans) {
+			break
+		}
+		if patch := delta.Patch(&x.codec, leaf, q.Spans); len(patch) < len(leaf) {
+			return frame.Patch{Channel: a.Channel, Number: number, Data: patch}, len(patch)
+		}
+	default:
+		if offset > len(leaf) {
+			return nil, 0
+		}
+		if offset > 0 {
+			return frame.Part{Channel: a.Channel, Number: number, Size: len(leaf), Offset: offset, Data: leaf[offset:]}, len(leaf) - offset
+		}
+	}
+	return frame.Block{Channel: a.Channel, Number: number, Data: leaf}, len(leaf)
 }
 
 // look asks the store which blocks it has.

@@ -92,7 +92,7 @@ func (l *badLine) photo(shape string) cid.Cid {
 	case "small leaves":
 		return file(l.t, l.theirs, 1, photoSize, 8000)
 	}
-	node := codec.Node{Type: codec.TypeFile, Data: bytes.Repeat([]byte("photo"), photoSize/5), HasSize: true, Size: photoSize}
+	node := codec.Node{Type: codec.TypeFile, Data: randomBytes(1, photoSize), HasSize: true, Size: photoSize}
 	b := must.Get(block.New(node.Encode(), block.Prefix{Codec: cid.DagProtobuf}))
 	must.Do(l.theirs.Put(l.ctx, b))
 	return b.Cid()
@@ -220,10 +220,11 @@ func TestProgressCountsFromTheFirstBytes(t *testing.T) {
 			l.t.Error("AwaitNodes has returned before the leaves are known")
 		}
 
+		const saved = 1000 // at most, by the compression of a node
 		for range 10 {
 			time.Sleep(time.Second)
 			p := s.Progress()
-			if lag := l.arrived.Load() - p.Bytes - p.Arriving; lag < 0 || lag > 25_000 || p.Peers != 1 || p.Phase != "fetching" {
+			if lag := l.arrived.Load() - p.Bytes - p.Arriving; lag < -saved || lag > 25_000 || p.Peers != 1 || p.Phase != "fetching" {
 				l.t.Fatalf("%d bytes have arrived, and the progress is %+v", l.arrived.Load(), p)
 			}
 		}

@@ -57,7 +57,10 @@ func (x *Exchange) serveSlice(ctx context.Context, m *swarmPeer, a swarm.ServeSl
 	if ended := x.observeSend(a.Peer, a.Cid, e.Size); ended != nil {
 		defer ended()
 	}
-	err := x.writeData(ctx, m, e.Size, func(s *outStream) error { return s.sendFrames(ctx, e.Size, f) })
+	err := x.writeData(ctx, m, e.Size, func(s *outStream) (err error) {
+		e.Packed, err = x.sendReply(ctx, m, s, e.Size, f)
+		return err
+	})
 	e.Failed = err != nil
 	return e
 }

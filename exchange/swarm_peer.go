@@ -3,6 +3,7 @@ package exchange
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -11,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/pack"
 	"github.com/p2pnode/p2pnode/internal/exchange/swarm"
 	"github.com/p2pnode/p2pnode/internal/exchange/upload"
 	"github.com/p2pnode/p2pnode/internal/net/liveness"
@@ -27,12 +29,15 @@ type swarmPeer struct {
 	streams
 	// inControl is the peer's inbound control stream, nil before its first frame. When it ends, neither side knows
 	// which frames the other has received.
-	inControl network.Stream
-	main      atomic.Pointer[network.Conn] // of inControl
-	depth     atomic.Int64                 // of the last swarm.PathDepth
-	testing   atomic.Bool                  // see probe
-	pinged    bool
-	relayed   bool // it had only relayed connections when it was added
+	inControl  network.Stream
+	main       atomic.Pointer[network.Conn] // of inControl
+	depth      atomic.Int64                 // of the last swarm.PathDepth
+	testing    atomic.Bool                  // see probe
+	deltas     atomic.Bool                  // see frame.Features
+	governor   pack.Governor
+	introduced bool // it has been sent our Features
+	pinged     bool
+	relayed    bool // it had only relayed connections when it was added
 }
 
 func (d *driver) addSwarmPeer(p peer.ID) {
@@ -111,6 +116,8 @@ func (d *driver) receiveControl(ctx context.Context, p peer.ID, s network.Stream
 	}
 	m.inControl = s
 	switch f := f.(type) {
+	case frame.Features:
+		m.deltas.Store(f.Deltas)
 	case frame.Close:
 		d.stopWrites(channelID{p, f.Channel})
 	case frame.Cancel:
@@ -190,6 +197,10 @@ func (d *driver) sendFrames(ctx context.Context, a swarm.Send) {
 		case frame.Have:
 			d.x.refundMisses(m.id, openMiss)
 		}
+	}
+	if !m.introduced {
+		m.introduced = true
+		a.Frames = slices.Insert(a.Frames, 0, frame.Frame(frame.Features{Deltas: true}))
 	}
 	d.x.spawn(func() {
 		if d.x.writeControl(ctx, m, a.Frames...) == nil {

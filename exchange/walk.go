@@ -98,14 +98,14 @@ func (x *Exchange) check(ctx context.Context, a swarm.Check) any {
 
 // serveNodes writes the nodes of a DAG, all on one stream to keep their order.
 func (x *Exchange) serveNodes(ctx context.Context, m *swarmPeer, a swarm.ServeNodes, leaves []cid.Cid) swarm.Served {
-	err := x.writeData(ctx, m, 0, func(s *outStream) error { return x.writeNodes(ctx, s, a, leaves) })
+	err := x.writeData(ctx, m, 0, func(s *outStream) error { return x.writeNodes(ctx, m, s, a, leaves) })
 	return swarm.Served{Peer: a.Peer, Seq: a.Seq, Failed: err != nil}
 }
 
 // writeNodes walks a DAG in the store, and writes its nodes in Nodes frames, followed by an Index with the totals. The
 // receiver repeats the walk to number the leaves, so a node needs no CID. A leaf whose CID is not raw could be a node
 // too, so a run of such leaves is sent as a count.
-func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNodes, leaves []cid.Cid) error {
+func (x *Exchange) writeNodes(ctx context.Context, m *swarmPeer, s *outStream, a swarm.ServeNodes, leaves []cid.Cid) error {
 	w := skeleton.New(a.Key.Root, a.Key.Stops()...)
 	f, size := frame.Nodes{Channel: a.Channel}, 0
 	err := x.walk(ctx, w, leaves, func(c cid.Cid, b block.Block) error {
@@ -117,7 +117,7 @@ func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNo
 		node := b.Cid().Defined()
 		overflows := node && size > 0 && size+b.Size() > nodesSize
 		if overflows || len(f.Items) == frame.ItemsMax {
-			if err := s.sendFrames(ctx, size, f); err != nil {
+			if _, err := x.sendReply(ctx, m, s, size, f); err != nil {
 				return err
 			}
 			f.Items, size = nil, 0
@@ -142,7 +142,8 @@ func (x *Exchange) writeNodes(ctx context.Context, s *outStream, a swarm.ServeNo
 	if len(f.Items) == 0 {
 		return s.sendFrames(ctx, size, index)
 	}
-	return s.sendFrames(ctx, size, f, index)
+	_, err = x.sendReply(ctx, m, s, size, f, index)
+	return err
 }
 
 var errSecret = errors.New("a private node is below a public root")

@@ -5,6 +5,8 @@ import (
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/block"
 )
 
 // This file decides to which sources a block or a DAG may be named. What several sessions want may be named to the
@@ -73,6 +75,9 @@ func (d *Download) Permits(src *Source) bool {
 func (d *Download) clearance(src *Source) Clearance {
 	least := d.s.clearance(src, d.dag.key.Root)
 	for _, c := range d.dag.stops {
+		if _, isInline := block.Inline(c); isInline { // no walk visits it
+			continue
+		}
 		stop := d.s.clearance(src, c)
 		least = min(least, stop)
 		if !stop.Allows() {
@@ -137,6 +142,7 @@ func (s *Scheduler) reconsiderDownload(d *Download) {
 // reconsiderSupplier stops using a supplier that has lost its permission.
 func (s *Scheduler) reconsiderSupplier(u *Supplier) {
 	d, src := u.download, u.source
+	u.trust = trustUnknown
 	if !u.isClosed() && !d.Permits(src) {
 		s.closeChannel(u)
 		src.conceal()

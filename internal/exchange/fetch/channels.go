@@ -260,12 +260,12 @@ func (s *Scheduler) openChannel(u *Supplier, nodes bool) {
 }
 
 // credit returns how many bytes of leaves may follow the nodes. A second sender gets none, since
-// both would push the same leaves. Nor does any if the first leaf is here, since the next ones probably are too.
+// both would push the same leaves. Nor does any if the first leaf or an older version is here.
 func (s *Scheduler) credit(u *Supplier) int {
 	d := u.download
 	hasSender := slices.ContainsFunc(d.suppliers, func(o *Supplier) bool { return o.owesNodes() && !o.isOverdue() })
 	switch {
-	case d.IsOnDemand() && !d.dag.eager, d.dag.begun, hasSender:
+	case d.IsOnDemand() && !d.dag.eager, d.dag.begun, d.older() != nil, hasSender:
 		return 0
 	case u.source.traits.Near:
 		return creditSize
@@ -301,6 +301,9 @@ func (s *Scheduler) endChannel(u *Supplier) {
 		u.removeLeaves()
 	}
 	for _, r := range slices.Clone(u.requests) {
+		if r.AsPatch {
+			u.download.noteBreak(r.Leaf)
+		}
 		if r.Leaf != ByCID {
 			s.takeBack(r)
 		}

@@ -235,6 +235,8 @@ func (s *Scheduler) markHere(d *Download, leaf int) {
 		g.urgent = slices.Delete(g.urgent, k, k+1)
 	}
 	s.dropBeginnings(d, leaf)
+	delete(g.parts.patches, leaf)
+	delete(g.parts.whole, leaf)
 	s.touch(d)
 
 	switch n := s.needOf(d, g.leaves[leaf]); {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/base/midstate"
+	"github.com/p2pnode/p2pnode/internal/exchange/delta"
 	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
 )
 
@@ -61,6 +62,11 @@ type (
 		Session uint64
 		Root    cid.Cid
 	}
+	// Reuse lets a session's DAG take parts of its leaves from an older version, in place of any earlier one.
+	Reuse struct {
+		Session uint64
+		Older   Older
+	}
 	// Close ends a session with all its wants.
 	Close struct{ Session uint64 }
 )
@@ -84,6 +90,16 @@ type (
 		Peer peer.ID
 		Err  error
 	}
+	// Matched ends a Match. Recipe is zero if the description was wrong.
+	Matched struct {
+		Job
+		Recipe delta.Recipe
+	}
+	// Built ends a Build. Block is zero if the leaf has failed its hash.
+	Built struct {
+		Job
+		Block block.Block
+	}
 	// Joined ends a Join. Block is zero if the leaf has failed its hash after all.
 	Joined struct {
 		Key    skeleton.Key
@@ -97,6 +113,9 @@ func (e Drop) apply(s *Scheduler)       { s.drop(e) }
 func (e DAG) apply(s *Scheduler)        { s.fetchDAG(e) }
 func (e Restrict) apply(s *Scheduler)   { s.restrict(e) }
 func (e SearchBy) apply(s *Scheduler)   { s.searchBy(e) }
+func (e Reuse) apply(s *Scheduler)      { s.reuse(e) }
+func (e Matched) apply(s *Scheduler)    { s.matched(e) }
+func (e Built) apply(s *Scheduler)      { s.built(e) }
 func (e Close) apply(s *Scheduler)      { s.closeSession(e.Session) }
 func (e Denied) apply(s *Scheduler)     { s.denied(e.Key) }
 func (e Provider) apply(s *Scheduler)   { s.provider(e) }
@@ -130,6 +149,21 @@ type (
 	Dial struct{ Peer peer.ID }
 	// Probe says that a peer's answer is awaited in vain, so that Path.Alive should be kept current.
 	Probe struct{ Peer peer.ID }
+	// Match looks a description up in an older version. Matched follows.
+	Match struct {
+		Job
+		Older       Older
+		Recipe      delta.Recipe
+		Description delta.Description
+	}
+	// Build makes a block of older bytes and a patch. Built follows.
+	Build struct {
+		Job
+		Older  Older
+		Cid    cid.Cid
+		Recipe delta.Recipe
+		Patch  []byte // nil if the recipe lacks nothing
+	}
 	// Join makes a block of a leaf whose slices are all verified. Joined follows.
 	Join struct {
 		Key    skeleton.Key

@@ -14,12 +14,11 @@ import (
 )
 
 // This file keeps what is here of unfinished leaves, so that a request names only the rest, and finds the liar among
-// the senders of a corrupt leaf. Two kinds of bytes may be here:
+// the senders of a corrupt leaf. Three kinds of bytes may be here:
 //
 //   - a beginning, left by a message that has broken off. Only the whole leaf can verify it.
 //   - a tail, which a crowd collects in verified slices (slices.go).
-//
-// Another kind adds to lacking, and the protocol encodes the ranges.
+//   - pieces of an older version (deltas.go).
 
 // parts is the state of a download's unfinished leaves.
 type parts struct {
@@ -30,20 +29,26 @@ type parts struct {
 	slicing   bool            // see reviewSlicing
 	hasSliced bool            // slicing has been true
 	sliceGap  time.Duration   // the usual time between two slices of a pull
+
+	patches map[int]*patch // by leaf
+	whole   map[int]bool   // leaves for which the older version is of no use
 }
 
 func newParts() parts {
-	return parts{disputed: make(map[int]partial.Evidence), tails: make(map[int]*pulled)}
+	return parts{
+		disputed: make(map[int]partial.Evidence), tails: make(map[int]*pulled),
+		patches: make(map[int]*patch), whole: make(map[int]bool),
+	}
 }
 
 // lacking returns the parts of a leaf to request from a swarm peer, and whether they are to come in slices.
-func (s *Scheduler) lacking(u *Supplier, leaf int) (_ []Range, inSlices bool) {
+func (s *Scheduler) lacking(u *Supplier, leaf int) (_ []frame.Span, inSlices bool) {
 	if u.mayPull(leaf) {
 		t := s.openTail(u.download, leaf)
 		if t.Len() == 0 {
 			return nil, true
 		}
-		return []Range{{End: t.Size() - t.Len()}}, true
+		return []frame.Span{{End: t.Size() - t.Len()}}, true
 	}
 
 	// A peer that may not have the leaf neither builds on the bytes of others nor they on its: the outcome would
@@ -56,7 +61,7 @@ func (s *Scheduler) lacking(u *Supplier, leaf int) (_ []Range, inSlices bool) {
 	if offset == 0 {
 		return nil, false
 	}
-	return []Range{{Start: offset, End: block.SizeMax}}, false
+	return []frame.Span{{Start: offset, End: block.SizeMax}}, false
 }
 
 func (d *Download) mayHave(id peer.ID, leaf int) bool {

@@ -131,7 +131,7 @@ func (u *Supplier) wouldRepeatSlices(leaf int) bool {
 // askEarly requests a DAG's only leaf before a likely sender has answered the opening of its channel, which saves a
 // round trip. A leaf that has begun to arrive waits, since a sender keeps no early request for a part.
 func (s *Scheduler) askEarly(d *Download) {
-	if !d.isKnown() || len(d.dag.leaves) != 1 || d.isAllAsked() || d.dag.sender != "" {
+	if !d.isKnown() || len(d.dag.leaves) != 1 || d.isAllAsked() || d.dag.sender != "" || d.older() != nil {
 		return
 	}
 	u := find(d.suppliers, func(u *Supplier) bool {

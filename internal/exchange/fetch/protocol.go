@@ -82,6 +82,12 @@ type Channel interface {
 	Close()
 }
 
+// A DeltaChannel is a Channel that may take requests for descriptions and patches. It reports their answers by
+// Supplier.Described and Supplier.Patched.
+type DeltaChannel interface {
+	CarriesDeltas() bool
+}
+
 // A Catalog knows which leaves a DAG has, and which of them are stored. It tells a download by Download.Know.
 type Catalog interface {
 	// Begin introduces the download of a DAG, and End is called before its channels close.

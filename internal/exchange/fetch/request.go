@@ -5,21 +5,23 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 )
 
 // ByCID stands for the number of a leaf where a block is named by its CID.
 const ByCID = -1
-
-// Range is the bytes of a leaf from Start up to End. An End beyond the leaf means its end.
-type Range struct{ Start, End int }
 
 // Request asks a source for a block. Its exported fields never change.
 type Request struct {
 	Cid  cid.Cid
 	Leaf int // its number on the channel, or ByCID
 	// Lacking lists the parts of the leaf that are not here, in order, or is nil if that is all of it. Only a swarm's
-	// channel is asked for parts. It may always answer with more.
-	Lacking []Range
+	// channel is asked for parts. It may always answer with more. An End beyond the leaf means its end.
+	Lacking []frame.Span
+	// Describe, unless 0, asks only for a description of those parts, and AsPatch for them as a patch: see deltas.go.
+	Describe frame.Level
+	AsPatch  bool
 	// InSlices asks for the bytes in slices, from the end backwards, each of which can be verified and passed on.
 	InSlices bool
 
@@ -34,6 +36,9 @@ type Request struct {
 	heir        *Supplier     // to be asked once the cancel is confirmed
 	overtakenAt time.Time     // see overtake
 	timeLeft    time.Duration // as of the last review
+
+	patch *patch // of a description or a patch
+	round int    // see patch.rounds
 
 	slices int           // that have come for it
 	gap    time.Duration // the recent time between them
@@ -77,7 +82,10 @@ func (s *Scheduler) newRequest(o offer) *Request {
 	}
 
 	r.Leaf, r.carrier, r.viaSwarm = o.need.leaf, u.channel.carrier, u.source.traits.Swarm
-	if r.viaSwarm {
+	switch {
+	case u.mayPatch(r.Leaf):
+		s.askForDelta(r)
+	case r.viaSwarm:
 		r.Lacking, r.InSlices = s.lacking(u, r.Leaf)
 	}
 	return r
@@ -117,6 +125,9 @@ func (u *Supplier) add(r *Request) {
 	if r.Leaf != ByCID {
 		u.byLeaf[r.Leaf] = r
 	}
+	if r.Describe != 0 {
+		u.describing++
+	}
 }
 
 func (u *Supplier) remove(r *Request) {
@@ -128,6 +139,9 @@ func (u *Supplier) remove(r *Request) {
 	u.pending -= r.size
 	u.download.requests--
 	delete(u.byLeaf, r.Leaf)
+	if r.Describe != 0 {
+		u.describing--
+	}
 }
 
 // transfer makes a request by CID part of another download.

@@ -16,7 +16,8 @@
 //
 // Two files find the suppliers. channels.go asks peers about a whole DAG, and they answer with sets of leaves.
 // search.go asks for single blocks by CID, looks up providers, and gives a want up. A leaf is sought that way only if no
-// channel offers it (shortage.go). parts.go keeps the bytes of unfinished leaves, so that a request names only the rest.
+// channel offers it (shortage.go). parts.go keeps the bytes of unfinished leaves, so that a request names only the rest,
+// and deltas.go finds such bytes in an older version.
 //
 // Invariants, which Scheduler.Invariants checks:
 //  1. A source has at most one request for a want.

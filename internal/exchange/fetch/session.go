@@ -18,7 +18,8 @@ type session struct {
 
 	hasDAG bool
 	order  Order
-	at     int // the leaf that a Forward reader has reached
+	at     int   // the leaf that a Forward reader has reached
+	older  Older // see Reuse
 
 	may      func(peer.ID) bool // see Restrict
 	audience string

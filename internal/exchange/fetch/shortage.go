@@ -133,12 +133,18 @@ func (s *Scheduler) unoffered(d *Download) leafset.Set {
 			set.Remove(leaf)
 		}
 	}
+	for leaf, p := range d.dag.parts.patches {
+		if p.isBusy {
+			set.Remove(leaf)
+		}
+	}
 	return set
 }
 
 // isOffered reports whether a missing leaf is under way on a channel, or a peer that can be counted on has it.
 func (s *Scheduler) isOffered(d *Download, leaf int) bool {
-	return d.dag.parts.tails[leaf].isComplete() || slices.ContainsFunc(d.suppliers, func(u *Supplier) bool {
+	p := d.dag.parts.patches[leaf]
+	return d.dag.parts.tails[leaf].isComplete() || (p != nil && p.isBusy) || slices.ContainsFunc(d.suppliers, func(u *Supplier) bool {
 		return (u.has.Has(leaf) || u.Owes(leaf)) && u.canBeCountedOn()
 	})
 }

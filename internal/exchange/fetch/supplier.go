@@ -18,10 +18,11 @@ type Supplier struct {
 	download *Download
 	removed  bool
 
-	requests  []*Request       // oldest first
-	byLeaf    map[int]*Request // those on its channel
-	pending   int              // their estimated bytes
-	inherited []*Request       // being cancelled elsewhere in its favour
+	requests   []*Request       // oldest first
+	byLeaf     map[int]*Request // those on its channel
+	pending    int              // their estimated bytes
+	inherited  []*Request       // being cancelled elsewhere in its favour
+	describing int              // requests for descriptions
 
 	// What is known of it by CID.
 	hasShown     bool    // it is a provider, or has had a block of the download
@@ -29,7 +30,8 @@ type Supplier struct {
 
 	// What is known of it for the DAG.
 	channel   channel
-	isLeecher bool // it fetches the DAG from us
+	isLeecher bool  // it fetches the DAG from us
+	trust     trust // see isTrusted
 	holdings
 }
 
@@ -191,6 +193,9 @@ func (u *Supplier) isBarred(leaf int) bool {
 func (u *Supplier) offersLeaf(leaf int) bool {
 	if !u.isOpen() || !u.isAhead(leaf) || u.isBarred(leaf) || u.download.dag.parts.tails[leaf].isComplete() {
 		return false
+	}
+	if u.download.awaitsDelta(leaf) {
+		return u.offersDelta(leaf)
 	}
 	return u.has.Has(leaf) || u.mayPull(leaf)
 }

@@ -30,10 +30,10 @@ func (u *Supplier) hasRoom(byCID bool, n int) bool {
 		return false
 	}
 
-	// A pull that waits for the source's own download takes nothing of the line.
+	// A pull that waits for the source's own download takes nothing of the line, and a description very little.
 	depth, size := u.window()
 	fitsWindow := src.pending+further*u.blockSize() < min(size, sizeMax)
-	if !fitsWindow && open+further-u.parked() >= depth {
+	if !fitsWindow && open+further-u.parked()-u.describing >= depth {
 		return false
 	}
 	return !u.isAtLimit() && (byCID || !u.yields())

@@ -35,6 +35,15 @@ func (p *UploadLimit) Begin(now time.Time, size int) {
 	p.free = p.free.Add(took)
 }
 
+// Correct notes that a reply has had size bytes more than Begin was told, or fewer if that is negative.
+func (p *UploadLimit) Correct(now time.Time, size int) {
+	if size > 0 {
+		p.Begin(now, size)
+	} else if p.limit > 0 {
+		p.free = p.free.Add(time.Duration(float64(size) / p.limit * float64(time.Second)))
+	}
+}
+
 // Ready is when the next reply may begin.
 func (p *UploadLimit) Ready(now time.Time) time.Time {
 	if p.free.Before(now) {

@@ -13,6 +13,7 @@ package skeleton
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ipfs/go-cid"
 	"github.com/multiformats/go-multihash"
@@ -41,12 +42,22 @@ type Walk struct {
 // New begins a walk at root. It leaves out the stops and everything below them.
 func New(root cid.Cid, stops ...cid.Cid) *Walk {
 	w := &Walk{seen: make(map[string]struct{})}
+	if len(stops) == 2 && slices.Contains(stops, root) && slices.Contains(stops, emptyBlock()) && root != emptyBlock() {
+		w.leaves = []cid.Cid{root}
+	}
 	for _, c := range stops {
 		w.seen[c.KeyString()] = struct{}{}
 	}
 	w.enqueue(root)
 	return w
 }
+
+// RootOnly returns the stops by which a walk has its root as its only leaf, whatever that links to. A peer that does not
+// know this convention finds nothing to walk.
+func RootOnly(root cid.Cid) []cid.Cid { return []cid.Cid{root, emptyBlock()} }
+
+// emptyBlock returns the identity CID of no bytes, which as a stop could mean nothing else.
+func emptyBlock() cid.Cid { return cid.NewCidV1(cid.Raw, []byte{multihash.IDENTITY, 0}) }
 
 // enqueue queues c unless it was seen before. It skips an identity CID, which contains its block.
 func (w *Walk) enqueue(c cid.Cid) {

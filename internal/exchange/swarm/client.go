@@ -53,6 +53,10 @@ func (l *link) Limits() (requests, size int) { return frame.RequestedMax, l.r.al
 func (l *link) Request(r *fetch.Request) {
 	var f frame.Frame
 	switch {
+	case r.Describe != 0:
+		f = frame.Describe{Channel: l.mine.number, Number: r.Leaf, Level: r.Describe, Spans: r.Lacking}
+	case r.AsPatch:
+		f = frame.Fill{Channel: l.mine.number, Number: r.Leaf, Spans: r.Lacking}
 	case r.InSlices:
 		pull := frame.Pull{Channel: l.mine.number, Number: r.Leaf}
 		if r.Lacking != nil {

@@ -82,6 +82,16 @@ type (
 		Size    int            // bytes
 		Joined  partial.Prefix // the leaf, if it was resumed
 	}
+	// Described is a description of a leaf that has arrived.
+	Described struct {
+		Peer peer.ID
+		frame.Pieces
+	}
+	// Patched is a patch for a leaf that has arrived.
+	Patched struct {
+		Peer peer.ID
+		frame.Patch
+	}
 	// Surplus is a Part that continues no beginning, as when another peer has completed the leaf.
 	Surplus struct {
 		Peer    peer.ID
@@ -97,6 +107,7 @@ type (
 		Peer    peer.ID
 		Seq     uint64
 		Size    int // bytes of blocks written
+		Packed  int // the bytes that they took if they were compressed, or 0
 		Missing []int
 		Skipped []int // leaves that were cancelled during the write
 		Failed  bool
@@ -126,6 +137,8 @@ func (e Receiving) apply(m *Machine) { machine.From(m.peers[e.Peer], e, m.receiv
 func (e Walked) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.walked) }
 func (e Indexed) apply(m *Machine)   { machine.From(m.peers[e.Peer], e, m.indexed) }
 func (e Surplus) apply(m *Machine)   { machine.From(m.peers[e.Peer], e, m.surplus) }
+func (e Described) apply(m *Machine) { machine.From(m.peers[e.Peer], e, m.described) }
+func (e Patched) apply(m *Machine)   { machine.From(m.peers[e.Peer], e, m.patched) }
 func (e Slice) apply(m *Machine)     { machine.From(m.peers[e.Peer], e, m.slice) }
 func (e Sent) apply(m *Machine)      { machine.From(m.peers[e.Peer], e, m.sent) }
 func (e Served) apply(m *Machine)    { machine.From(m.peers[e.Peer], e, m.served) }
@@ -182,6 +195,8 @@ type (
 		Numbers []int
 		Offsets []int // the first byte to send of each
 		Cids    []cid.Cid
+		// Questions has for each leaf a frame.Describe or frame.Fill, which takes the place of its offset, or nil.
+		Questions []any
 	}
 	// ServeSlice writes a slice to a peer. If it lacks its Data and State, the store has the leaf. Served follows.
 	ServeSlice struct {

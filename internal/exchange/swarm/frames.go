@@ -25,7 +25,7 @@ func (m *Machine) report(r *remote, k fault.Kind) { m.Do(machine.Report{Peer: r.
 // demandsAnswer reports whether each repetition of a frame adds to the outbox.
 func demandsAnswer(f frame.Frame) bool {
 	switch f.(type) {
-	case frame.Open, frame.Request, frame.Resume, frame.Pull, frame.Cancel:
+	case frame.Open, frame.Request, frame.Resume, frame.Pull, frame.Describe, frame.Fill, frame.Cancel:
 		return true
 	}
 	return false
@@ -50,6 +50,10 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 		return r.onTheirs(f.Channel, func(l *link) bool { return m.handleRequest(l, []frame.Range{{First: f.Number, Count: 1}}, f.Offset) })
 	case frame.Pull:
 		return r.onTheirs(f.Channel, func(l *link) bool { return m.handlePull(l, f) })
+	case frame.Describe:
+		return r.onTheirs(f.Channel, func(l *link) bool { return m.handleQuestion(l, f.Number, f) })
+	case frame.Fill:
+		return r.onTheirs(f.Channel, func(l *link) bool { return m.handleQuestion(l, f.Number, f) })
 	case frame.GotTail:
 		return r.onTheirs(f.Channel, func(l *link) bool { m.handleGotTail(l, f); return true })
 	case frame.Cancel:
@@ -69,6 +73,8 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 		return r.onMine(f.Channel, func(l *link) bool { m.handleMiss(l, f); return true })
 	case frame.End:
 		return r.onMine(f.Channel, func(l *link) bool { m.handleEnd(l, f.Reason); return true })
+	case frame.Features:
+		r.deltas = f.Deltas
 	case frame.Ping:
 		m.handlePing(r)
 	case frame.Pong:

@@ -25,7 +25,8 @@ type remote struct {
 
 	// Fetching from it.
 	lastChannel uint32
-	allowance   int // bytes that it lets us request at a time
+	allowance   int  // bytes that it lets us request at a time
+	deltas      bool // see frame.Features
 
 	// Serving it.
 	up       *upload.Peer

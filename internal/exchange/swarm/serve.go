@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
@@ -61,7 +62,7 @@ func (q requester) Serve() {
 		m.serveSlice(l, seq, leaves[0], slice)
 		return
 	}
-	a := Serve{Peer: r.id, Seq: seq, Channel: l.theirs.number, Numbers: leaves, Offsets: reply.Offsets()}
+	a := Serve{Peer: r.id, Seq: seq, Channel: l.theirs.number, Numbers: leaves, Offsets: reply.Offsets(), Questions: reply.Questions()}
 	for _, i := range a.Numbers {
 		a.Cids = append(a.Cids, l.d.leaves[i])
 	}
@@ -152,13 +153,16 @@ func (m *Machine) served(r *remote, e Served) {
 	delete(r.writes, e.Seq)
 	m.uploads.Written(w.reply, slices.Concat(e.Missing, e.Skipped), e.Failed)
 
-	l, rest := w.link, w.reply.Leaves()
+	l, rest, isDelta := w.link, w.reply.Leaves(), slices.ContainsFunc(w.reply.Questions(), func(q any) bool { return q != nil })
+	if e.Packed > 0 || isDelta {
+		m.uploads.Travelled(w.reply, cmp.Or(e.Packed, e.Size))
+	}
 	if !e.Failed {
 		r.traffic.out += int64(e.Size)
 		m.stats.BytesOut += int64(e.Size)
 	}
 	slice, _ := w.reply.Slice()
-	if !e.Failed && slice.Offset == 0 {
+	if !e.Failed && slice.Offset == 0 && !w.reply.Describes() {
 		m.stats.LeavesOut += int64(w.leaves - len(e.Missing) - len(e.Skipped))
 	}
 

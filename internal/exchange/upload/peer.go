@@ -33,6 +33,7 @@ type Peer struct {
 
 	queues      []*Queue
 	queued      int64    // bytes in all queues
+	questions   int      // see Questions
 	replies     []*Reply // oldest first
 	pipeline    pipeline
 	extraSlices int       // see awaitsSlices

@@ -39,6 +39,10 @@ type request struct {
 	Leaf       // where its copies are counted
 	offset int // bytes that the peer has already
 
+	// Of a patch or a description:
+	question  any
+	describes bool // its answer is no copy of the leaf, and gets no acknowledgement
+
 	// Of a pull:
 	end   int // of its next slice
 	since time.Time
@@ -68,7 +72,7 @@ func (s *Scheduler) Clear(q *Queue) {
 		if r.queue != q {
 			continue
 		}
-		if _, isSlice := r.Slice(); !isSlice && q.peer.protocol == Swarm {
+		if _, isSlice := r.Slice(); !isSlice && !r.describes && q.peer.protocol == Swarm {
 			for _, leaf := range r.unacked {
 				q.stock.removeCopy(leaf)
 			}
@@ -103,6 +107,19 @@ func (q *Queue) AddFrom(leaf, offset int) {
 	q.add(leaf, request{Leaf: Leaf{q.stock, leaf}, offset: max(0, offset)})
 }
 
+// AddPatch is Add for only size bytes of a leaf. The reply hands the question back.
+func (q *Queue) AddPatch(leaf, size int, question any) {
+	q.add(leaf, request{Leaf: Leaf{q.stock, leaf}, offset: max(0, q.stock.Size(leaf)-size), question: question})
+}
+
+// AddDescription is AddPatch for an answer that only describes the leaf.
+func (q *Queue) AddDescription(leaf int, question any) {
+	q.add(leaf, request{Leaf: Leaf{q.stock, leaf}, offset: q.stock.Size(leaf), question: question, describes: true})
+}
+
+// Questions returns how many patches and descriptions the peer waits for, in all its queues.
+func (p *Peer) Questions() int { return p.questions }
+
 // AddAs is Add for a block that is also a leaf of another stock. Its copies are counted there, so
 // that both protocols agree on what is rare.
 func (q *Queue) AddAs(leaf int, as Leaf) { q.add(leaf, request{Leaf: as}) }
@@ -111,6 +128,9 @@ func (q *Queue) add(leaf int, r request) {
 	q.leaves = append(q.leaves, leaf)
 	q.set[leaf] = r
 	q.peer.queued += int64(q.stock.Size(leaf))
+	if r.question != nil {
+		q.peer.questions++
+	}
 }
 
 // Remove takes the matching leaves out of the queue and returns them.
@@ -142,6 +162,9 @@ func (q *Queue) pop() {
 }
 
 func (q *Queue) release(leaf int) {
+	if q.set[leaf].question != nil {
+		q.peer.questions--
+	}
 	delete(q.set, leaf)
 	q.peer.queued -= int64(q.stock.Size(leaf))
 }
@@ -188,17 +211,17 @@ func (s *Scheduler) Begin(q *Queue) (r *Reply, elsewhere []int) {
 	}
 	s.spendTurn(p, r)
 
-	travels := r.size
+	r.travels = r.size
 	for _, offset := range r.offsets {
-		travels -= offset
+		r.travels -= offset
 	}
 	if !p.Near {
-		s.o.Limit.Begin(s.now, travels)
+		s.o.Limit.Begin(s.now, r.travels)
 	}
 
 	// The reply counts against the uplink unless it delays no other.
-	if !small && !s.bypassesUplink(p) {
-		s.takeShare(r, travels)
+	if !small && !r.describes && !s.bypassesUplink(p) {
+		s.takeShare(r, r.travels)
 	}
 	return r, elsewhere
 }
@@ -250,6 +273,9 @@ type redirects struct{ end, count int }
 // would keep them to itself.
 func (s *Scheduler) addsNothing(q *Queue, r request) bool {
 	here := r.supply()
+	if r.describes {
+		return false
+	}
 	if !r.isPull() {
 		return here.copies > 0 || here.sent > 0
 	}
@@ -263,13 +289,14 @@ func (s *Scheduler) beginLeaves(q *Queue) *Reply {
 		sizeMax = s.o.Limit.Reply(Quantum)
 	}
 	n, size := q.fit(sizeMax)
-	offsets := make([]int, n)
+	offsets, questions := make([]int, n), make([]any, n)
 	for k, leaf := range q.leaves[:n] {
-		offsets[k] = q.set[leaf].offset
+		offsets[k], questions[k] = q.set[leaf].offset, q.set[leaf].question
 	}
 
+	describes := q.set[q.leaves[0]].describes
 	r := s.begin(q, q.take(n), size)
-	r.offsets = offsets
+	r.offsets, r.questions, r.describes = offsets, questions, describes
 	return r
 }
 
@@ -307,7 +334,8 @@ func (q *Queue) compareSpread(i, j int) int {
 // fit returns the count and size of the leading leaves that fit sizeMax. The first always does.
 func (q *Queue) fit(sizeMax int) (n, size int) {
 	for _, leaf := range q.leaves[:min(q.Len(), replyBlocksMax)] {
-		if n > 0 && (size+q.stock.Size(leaf) > sizeMax || q.set[leaf].isPull()) {
+		isOtherKind := q.set[leaf].isPull() || q.set[leaf].describes != q.set[q.leaves[0]].describes
+		if n > 0 && (size+q.stock.Size(leaf) > sizeMax || isOtherKind) {
 			break
 		}
 		n, size = n+1, size+q.stock.Size(leaf)
@@ -322,7 +350,9 @@ func (q *Queue) take(n int) []int {
 	for _, leaf := range taken {
 		as := q.set[leaf]
 		q.release(leaf)
-		as.Stock.addCopy(as.Number)
+		if !as.describes {
+			as.Stock.addCopy(as.Number)
+		}
 	}
 	return taken
 }

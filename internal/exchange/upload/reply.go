@@ -42,6 +42,9 @@ type Reply struct {
 	begun      time.Time
 	size       int // bytes of leaves, which are read whole
 	offsets    []int
+	questions  []any
+	describes  bool
+	travels    int         // bytes that the upload limit has been charged
 	slice      Slice       // zero unless it answers a pull
 	stuck      int         // the same, if it timed out unwritten
 	unacked    []int       // once the write has ended, updated only when the first of them is acknowledged
@@ -57,6 +60,12 @@ func (r *Reply) Leaves() []int { return slices.Clone(r.unacked) }
 
 // Offsets returns the first byte to send of each leaf that the reply began with.
 func (r *Reply) Offsets() []int { return r.offsets }
+
+// Questions returns for each of those leaves what AddPatch or AddDescription was given, or nil.
+func (r *Reply) Questions() []any { return r.questions }
+
+// Describes reports whether the reply has descriptions in place of leaves.
+func (r *Reply) Describes() bool { return r.describes }
 
 // Slice returns the part of its one leaf that the reply carries, if it answers a pull.
 func (r *Reply) Slice() (_ Slice, ok bool) { return r.slice, r.slice.End > 0 }
@@ -130,10 +139,17 @@ func (s *Scheduler) Written(r *Reply, missing []int, failed bool) {
 	p.pipeline.wrote(s.now.Sub(r.begun) > time.Duration(quanta)*slowTime)
 	r.unacked = slices.DeleteFunc(r.unacked, func(leaf int) bool { return slices.Contains(missing, leaf) })
 	switch {
-	case failed || len(r.unacked) == 0:
+	case failed || r.describes || len(r.unacked) == 0:
 		s.finish(r)
 	case p.protocol == Bitswap && (!p.acked || r.share == nil || r.state == Lost):
 		s.assumeArrived(r)
+	}
+}
+
+// Travelled corrects the upload limit by the bytes that a reply has had on the wire.
+func (s *Scheduler) Travelled(r *Reply, size int) {
+	if !r.queue.peer.Near {
+		s.o.Limit.Correct(s.now, size-r.travels)
 	}
 }
 

@@ -56,6 +56,21 @@ func (r *Reader) Length() (int, error) {
 	return int(n), nil
 }
 
+// Peek waits for the first byte of a message's body, and leaves it unread.
+func (r *Reader) Peek() (byte, error) {
+	first, err := r.r.Peek(1)
+	if err == io.EOF {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read message: %w", err)
+	}
+	return first[0], nil
+}
+
+// Read reads bytes of a body, for a caller that does not want all of it in memory.
+func (r *Reader) Read(p []byte) (int, error) { return r.r.Read(p) }
+
 // Body reads the length bytes of a message and decodes them. gate may be nil.
 // The Message refers to memory that nothing else uses.
 func (r *Reader) Body(length int, gate Gate) (Message, error) {

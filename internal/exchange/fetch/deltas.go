@@ -1,0 +1,310 @@
+package fetch
+
+import (
+	"slices"
+
+	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/exchange/delta"
+	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/skeleton"
+)
+
+// This file fetches the differences between a leaf and an older version. Each round is a request of its own, so the
+// rounds of different leaves overlap, and each may go to another peer.
+//
+//	describe coarsely ──→ at medium size ──→ finely ──→ fill ──→ build ──→ delivered
+//	        └─────────────────┴───────────────────────────┴────────┴─→ too little is known, or a peer has lied: whole
+
+const (
+	// patchesMax is how many leaves of a download are between their first description and their end.
+	patchesMax = 256
+	// QuestionsMax is how many descriptions and patches a peer may wait for.
+	QuestionsMax = 1024
+	// coarseSizeMin is the size in bytes from which a leaf is likely to have a whole coarse piece.
+	coarseSizeMin = 192 << 10
+	// knownShareMin is the share of a leaf that must be known, as a divisor. A patch can neither resume nor travel in slices.
+	knownShareMin = 16
+	// fastRate is the rate in bytes/s from which a source sends bytes sooner than they are described and matched.
+	fastRate = 50e6
+	// breaksMax is how often a leaf's patch may break off with its channel.
+	breaksMax = 2
+)
+
+// Older is an older version of a DAG. Its methods must not block.
+type Older interface {
+	// Size returns about how many bytes a leaf has, or 0 if it is not worth matching.
+	Size(cid.Cid) int
+	// Trusts reports whether a peer may describe leaves more than coarsely.
+	Trusts(peer.ID) bool
+	// IsPrivate reports whether other sessions must not get leaves that are made of it.
+	IsPrivate() bool
+}
+
+// Job names a leaf that the driver works on.
+type Job struct {
+	key   skeleton.Key
+	leaf  int
+	patch *patch
+}
+
+// patch is a leaf that is fetched as differences.
+type patch struct {
+	older  Older
+	recipe delta.Recipe
+	level  frame.Level // of its last description; 0 before the first
+	from   peer.ID     // of the last answer
+	isBusy bool        // the driver is matching or building
+	rounds int         // that have had their answer
+	breaks int
+}
+
+// trust caches Older.Trusts, which may look at many files.
+type trust uint8
+
+const (
+	trustUnknown trust = iota
+	trusted
+	untrusted
+)
+
+func (s *Scheduler) reuse(e Reuse) {
+	ses := s.session(e.Session)
+	ses.older = e.Older
+	for _, u := range ses.download.suppliers {
+		u.trust = trustUnknown
+	}
+	s.touch(ses.download)
+}
+
+// older returns the older version that the download can use, or nil.
+func (d *Download) older() Older {
+	for _, ses := range d.sessions {
+		if ses.older != nil && (len(d.sessions) == 1 || !ses.older.IsPrivate()) {
+			return ses.older
+		}
+	}
+	return nil
+}
+
+// patchOf returns a leaf's patch, unless that is of an older version that the download no longer has.
+func (d *Download) patchOf(leaf int) *patch {
+	if p := d.dag.parts.patches[leaf]; p != nil && p.older == d.older() {
+		return p
+	}
+	return nil
+}
+
+// suitsDelta reports whether the older version may have parts of a missing leaf.
+func (d *Download) suitsDelta(leaf int) bool {
+	older, p := d.older(), &d.dag.parts
+	if older == nil || p.whole[leaf] {
+		return false
+	}
+	return d.patchOf(leaf) != nil || (p.tails[leaf] == nil && !d.s.beginnings.Has(d.seq, leaf) && older.Size(d.dag.leaves[leaf]) > 0)
+}
+
+// awaitsDelta reports whether a leaf is left to the suppliers that can send its differences, since there is one.
+func (d *Download) awaitsDelta(leaf int) bool {
+	if p := d.dag.parts.patches[leaf]; p != nil && p.isBusy {
+		return true
+	}
+	return d.suitsDelta(leaf) && slices.ContainsFunc(d.suppliers, func(u *Supplier) bool { return u.canPatch(leaf) })
+}
+
+// canPatch reports whether the supplier can be counted on for the differences of a leaf. One that may not have the leaf
+// must not learn which parts of it are here.
+func (u *Supplier) canPatch(leaf int) bool {
+	channel, ok := u.channel.carrier.(DeltaChannel)
+	if !ok || !channel.CarriesDeltas() || !u.isOpen() || !u.has.Has(leaf) || u.source.isOnProbation() {
+		return false
+	}
+	return u.download.mayHave(u.source.id, leaf)
+}
+
+// mayPatch reports whether a request for a leaf is one for its differences.
+func (u *Supplier) mayPatch(leaf int) bool { return u.download.suitsDelta(leaf) && u.canPatch(leaf) }
+
+func (u *Supplier) isTrusted() bool {
+	if u.trust == trustUnknown {
+		u.trust = untrusted
+		if u.download.older().Trusts(u.source.id) {
+			u.trust = trusted
+		}
+	}
+	return u.trust == trusted
+}
+
+// hasDescriber reports whether a trusted supplier has a leaf.
+func (d *Download) hasDescriber(leaf int) bool {
+	return slices.ContainsFunc(d.suppliers, func(u *Supplier) bool { return u.canPatch(leaf) && u.isTrusted() })
+}
+
+// offersDelta reports whether the supplier can be asked for the next round of a leaf. Any holder can send a patch, but
+// a description is better taken from a trusted one.
+func (u *Supplier) offersDelta(leaf int) bool {
+	d, patches := u.download, u.download.dag.parts.patches
+	switch p := patches[leaf]; {
+	case p != nil && p.isBusy, p == nil && len(patches) >= patchesMax:
+		return false
+	case !u.canPatch(leaf) || u.source.swarmRequests >= QuestionsMax:
+		return false
+	}
+
+	level, _ := d.nextRound(leaf)
+	return level == 0 || u.isTrusted() || !d.hasDescriber(leaf)
+}
+
+// nextRound returns the level and the spans of a leaf's next description. If none is left, they are 0 and the spans to fill.
+func (d *Download) nextRound(leaf int) (frame.Level, []frame.Span) {
+	p := d.patchOf(leaf)
+	if p == nil || p.level == 0 {
+		if d.older().Size(d.dag.leaves[leaf]) < coarseSizeMin && d.hasDescriber(leaf) {
+			return frame.Medium, nil
+		}
+		return frame.Coarse, nil
+	}
+
+	isFast := func(u *Supplier) bool { return u.source.window.Rate >= fastRate && u.canPatch(leaf) }
+	if d.hasDescriber(leaf) && !slices.ContainsFunc(d.suppliers, isFast) {
+		for level := p.level + 1; level <= frame.Fine; level++ {
+			if spans := p.recipe.Unmatched(level); len(spans) > 0 {
+				return level, spans
+			}
+		}
+	}
+	return 0, p.recipe.Lacking()
+}
+
+// askForDelta makes a request the next round of its leaf.
+func (s *Scheduler) askForDelta(r *Request) {
+	d := r.from.download
+	if d.patchOf(r.Leaf) == nil {
+		d.dag.parts.patches[r.Leaf] = &patch{older: d.older()}
+		d.dag.named.Add(r.Leaf) // it keeps its place until it ends, so it must stay within reach
+	}
+
+	r.patch = d.patchOf(r.Leaf)
+	r.round = r.patch.rounds
+	r.Describe, r.Lacking = d.nextRound(r.Leaf)
+	r.AsPatch, r.size = r.Describe == 0, sizeMin
+	if r.AsPatch {
+		r.size = max(sizeMin, frame.SizeOf(r.Lacking))
+	}
+}
+
+// Described reports a description, and whether it was wanted.
+func (u *Supplier) Described(answer frame.Pieces) (wasWanted bool) {
+	r := u.byLeaf[answer.Number]
+	if r == nil || r.Describe != answer.Level {
+		return false
+	}
+
+	job, ok := u.endRound(r, answer.EncodedSize())
+	if ok {
+		description := delta.Description{From: u.source.id, Spans: r.Lacking, Answer: answer}
+		u.source.s.Do(Match{Job: job, Older: r.patch.older, Recipe: r.patch.recipe, Description: description})
+		r.patch.level = r.Describe
+	}
+	return ok
+}
+
+// Patched reports a patch, and whether it was wanted.
+func (u *Supplier) Patched(leaf int, data []byte) (wasWanted bool) {
+	r := u.byLeaf[leaf]
+	if r == nil || !r.AsPatch {
+		return false
+	}
+
+	job, ok := u.endRound(r, r.size)
+	if ok {
+		u.source.s.build(u.download, job, data)
+	}
+	return ok
+}
+
+// endRound ends a request whose answer stands for size bytes. It returns the job for the driver, unless the leaf has
+// gone on without this answer.
+func (u *Supplier) endRound(r *Request, size int) (_ Job, ok bool) {
+	s, d, p := u.source.s, u.download, r.patch
+	u.source.countDelivery(size)
+	u.noteSender()
+	s.answered(r)
+
+	ok = d.Lacks(r.Leaf) && d.patchOf(r.Leaf) == p && p.rounds == r.round
+	if ok {
+		p.isBusy, p.from = true, u.source.id
+		p.rounds++
+		for _, other := range slices.Clone(r.want.requests) {
+			s.cancel(other)
+		}
+	}
+	s.refresh(r.want)
+	return Job{d.dag.key, r.Leaf, p}, ok
+}
+
+func (s *Scheduler) build(d *Download, job Job, data []byte) {
+	p := job.patch
+	p.isBusy = true
+	s.Do(Build{Job: job, Older: p.older, Cid: d.dag.leaves[job.leaf], Recipe: p.recipe, Patch: data})
+}
+
+// endJob returns the download of a job that the driver has finished, or nil if its result is of no use any more.
+func (s *Scheduler) endJob(job Job) *Download {
+	job.patch.isBusy = false
+	d := s.dags[job.key]
+	if d == nil || !d.Lacks(job.leaf) {
+		return nil
+	}
+
+	d.dag.shortage.stale = true
+	s.touch(d)
+	if d.patchOf(job.leaf) != job.patch {
+		return nil
+	}
+	return d
+}
+
+func (s *Scheduler) matched(e Matched) {
+	d := s.endJob(e.Job)
+	if d == nil {
+		return
+	}
+
+	e.patch.recipe = e.Recipe
+	known := e.Recipe.Known()
+	switch level, _ := d.nextRound(e.leaf); {
+	case known > 0 && known == e.Recipe.Size:
+		s.build(d, e.Job, nil)
+	case e.Recipe.Size == 0, level == 0 && known <= e.Recipe.Size/knownShareMin:
+		d.fetchWhole(e.leaf)
+	}
+}
+
+// built delivers a leaf. A wrong one may be the fault of any peer, of an older file or of chance, so none is blamed.
+func (s *Scheduler) built(e Built) {
+	d := s.endJob(e.Job)
+	switch {
+	case d == nil:
+	case e.Block.Cid().Defined():
+		s.deliver(d.dag.leaves[e.leaf], Deliver{Block: e.Block, From: e.patch.from, Mixed: true}, d)
+	default:
+		d.fetchWhole(e.leaf)
+	}
+}
+
+// noteBreak counts a patch that has ended with its channel. On a line that keeps dropping, only a whole leaf resumes.
+func (d *Download) noteBreak(leaf int) {
+	if p := d.dag.parts.patches[leaf]; p != nil && !p.isBusy {
+		p.breaks++
+		if p.breaks > breaksMax {
+			d.fetchWhole(leaf)
+		}
+	}
+}
+
+func (d *Download) fetchWhole(leaf int) {
+	delete(d.dag.parts.patches, leaf)
+	d.dag.parts.whole[leaf] = true
+}
