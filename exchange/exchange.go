@@ -48,6 +48,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -384,3 +385,10 @@ func (emptyStore) All(context.Context) iter.Seq2[cid.Cid, error] {
 
 // AnnounceNow is Announce in the caller's goroutine: a FetchDAG that follows it does not request these blocks.
 func (x *Exchange) AnnounceNow(ctx context.Context, cids ...cid.Cid) { x.announce(ctx, cids) }
+
+// Forget reports that the store no longer has these blocks, so that peers stop counting on them.
+func (x *Exchange) Forget(ctx context.Context, cids ...cid.Cid) {
+	if x.started.Load() && len(cids) > 0 { // otherwise no peer has heard of them
+		x.post(ctx, engine.Removed{Cids: slices.Clone(cids)})
+	}
+}

@@ -91,6 +91,8 @@ func leavesOf(f frame.Frame) int {
 		list = f.Ranges
 	case frame.Got:
 		list = f.Ranges
+	case frame.Lost:
+		list = f.Ranges
 	case frame.Have:
 		list = f.Ranges
 	case frame.Miss:

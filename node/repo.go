@@ -132,7 +132,7 @@ func (n *Node) openRepo(ctx context.Context, o Options) (crypto.PrivKey, error) 
 		return nil, err
 	}
 	n.collector = retain.New(retain.Options{Store: n.files, Files: n.files, Disk: n.disk, State: n.state,
-		Settled: n.stateSettled, Indexes: n.indexes, Life: n.life, Unsaved: n.unsaved, Collected: n.collected, Logger: n.log})
+		Settled: n.stateSettled, Indexes: n.indexes, Life: n.life, Unsaved: n.unsaved, Removed: n.removed, Collected: n.collected, Logger: n.log})
 	n.store = n.collector.Store()
 	n.closers = append(n.closers, func() error { n.collector.Counts().Close(); return nil })
 	return key, nil
@@ -179,6 +179,13 @@ func (n *Node) unsaved(c cid.Cid) (block.Block, bool) {
 		return block.Block{}, false
 	}
 	return n.exchange.Unsaved(c)
+}
+
+// removed tells the exchange of blocks that the store has deleted.
+func (n *Node) removed(ctx context.Context, cids ...cid.Cid) {
+	if n.exchange != nil {
+		n.exchange.Forget(ctx, cids...)
+	}
 }
 
 // openDisk opens the repo's block store as n.disk, after rebuilding its index if o asks for that.

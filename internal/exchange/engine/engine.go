@@ -66,6 +66,8 @@ type (
 	Held struct{ Blocks []machine.Sized }
 	// Dropped means that the store has refused these blocks, which were delivered.
 	Dropped struct{ Cids []cid.Cid }
+	// Removed means that the store no longer has these blocks.
+	Removed struct{ Cids []cid.Cid }
 	// Reconsider means that a function of the options or of a fetch.Restrict has new answers for these peers, or for any if
 	// there are none.
 	Reconsider struct{ Peers []peer.ID }
@@ -155,6 +157,8 @@ func (e *Engine) handle(event any) {
 	case Dropped:
 		e.Swarm.Dropped(event.Cids)
 		e.Bitswap.Dropped(event.Cids)
+	case Removed:
+		e.Swarm.Removed(event.Cids)
 	case Reconsider:
 		e.Downloads.Reconsider(event.Peers)
 		e.Swarm.ReconsiderPeers(event.Peers)

@@ -157,6 +157,12 @@ func (u *Supplier) Has(first, count int) {
 	}
 }
 
+// Loses reports that the source no longer has a leaf.
+func (u *Supplier) Loses(leaf int) {
+	u.removeLeaf(leaf)
+	u.source.s.touch(u.download)
+}
+
 // HasTail reports that the source has the last size bytes of a leaf.
 func (u *Supplier) HasTail(leaf, size int) {
 	hasRoom := u.tails[leaf] > 0 || len(u.tails) < 2*TailsMax

@@ -56,6 +56,8 @@ func Decode(buf []byte) (Frame, error) {
 		f = Cancel{p.channel(), p.ranges()}
 	case typeGot:
 		f = Got{p.channel(), p.ranges()}
+	case typeLost:
+		f = Lost{p.channel(), p.ranges()}
 	case typeClose:
 		f = Close{p.channel()}
 	case typeNodes:

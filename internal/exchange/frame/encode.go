@@ -69,6 +69,7 @@ func DataOf(f Frame) []byte {
 func (f Request) encode(b encoder) encoder  { return b.on(typeRequest, f.Channel).ranges(f.Ranges) }
 func (f Cancel) encode(b encoder) encoder   { return b.on(typeCancel, f.Channel).ranges(f.Ranges) }
 func (f Got) encode(b encoder) encoder      { return b.on(typeGot, f.Channel).ranges(f.Ranges) }
+func (f Lost) encode(b encoder) encoder     { return b.on(typeLost, f.Channel).ranges(f.Ranges) }
 func (f Close) encode(b encoder) encoder    { return b.on(typeClose, f.Channel) }
 func (f Have) encode(b encoder) encoder     { return b.on(typeHave, f.Channel).ranges(f.Ranges) }
 func (f Block) encode(b encoder) encoder    { return b.on(typeBlock, f.Channel).numbers(f.Number) }

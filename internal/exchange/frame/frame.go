@@ -17,6 +17,7 @@
 //	0x18 Numbering channel, 32 bytes of hash
 //	0x19 Describe channel, number, level, spans
 //	0x1a Fill     channel, number, spans
+//	0x1b Lost     channel, ranges
 //	0x20 Nodes    channel, items to the end of the frame: 2×length, bytes, of a node,
 //	              or 2×count+1 of leaves
 //	0x21 Index    channel, nodes, leaves, pushed
@@ -91,6 +92,7 @@ const (
 	typeNumbering = 0x18
 	typeDescribe  = 0x19
 	typeFill      = 0x1a
+	typeLost      = 0x1b
 	typeNodes     = 0x20
 	typeIndex     = 0x21
 	typeHave      = 0x22
@@ -176,6 +178,11 @@ type (
 	}
 	// Got announces leaves that the sender has.
 	Got struct {
+		Channel uint32
+		Ranges  []Range
+	}
+	// Lost takes back a Got.
+	Lost struct {
 		Channel uint32
 		Ranges  []Range
 	}

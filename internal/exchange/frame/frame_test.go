@@ -122,13 +122,15 @@ func randomFrame(t testing.TB, rng *rand.Rand, kind int) frame.Frame {
 		return frame.Packed{Data: data()}
 	case 26:
 		return frame.Features{Deltas: rng.IntN(2) == 0}
+	case 27:
+		return frame.Lost{Channel: channel, Ranges: ranges}
 	case 12:
 		return []frame.Frame{frame.Idle{}, frame.Ping{}, frame.Pong{Clock: rng.Int64N(1 << 40)}}[rng.IntN(3)]
 	}
 	return frame.Offer{Root: c(), Size: rng.Int64N(1 << 50)}
 }
 
-const frameKinds = 27
+const frameKinds = 28
 
 func encodeFrames(t testing.TB, frames ...frame.Frame) []byte {
 	t.Helper()

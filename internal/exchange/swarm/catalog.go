@@ -28,8 +28,8 @@ func (m *Machine) Begin(download *fetch.Download) {
 	}
 }
 
-// mayBeStale reports whether a new download should ask the store again about an idle DAG, since no event reports
-// garbage collection. Reads on demand are too frequent for that, unless all leaves seem to be here.
+// mayBeStale reports whether a new download should ask the store again about an idle DAG, since a store need not
+// report what it removes. Reads on demand are too frequent for that, unless all leaves seem to be here.
 func (d *dag) mayBeStale(download *fetch.Download) bool {
 	isIdle := d.state == dagKnown && len(d.links) == 0
 	return isIdle && (!download.IsOnDemand() || d.have.Count() == len(d.leaves))

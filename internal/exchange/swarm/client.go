@@ -150,13 +150,10 @@ func (m *Machine) handleMiss(l *link, f frame.Miss) {
 	case frame.MissLate:
 		why = fetch.Late
 	}
-	l.supplier.Missed(why, func(leaf int) bool {
-		isNamed := frame.InRanges(f.Ranges, leaf)
-		if isNamed && why == fetch.Gone {
-			l.removeLeaf(leaf)
-		}
-		return isNamed
-	})
+	l.supplier.Missed(why, func(leaf int) bool { return frame.InRanges(f.Ranges, leaf) })
+	if why == fetch.Gone {
+		l.loseLeaves(f.Ranges)
+	}
 }
 
 // handleEnd closes our channel, which the peer has ended.

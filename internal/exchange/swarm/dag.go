@@ -236,6 +236,47 @@ func (m *Machine) heldLeaves(d *dag, blocks []machine.Sized) {
 	}
 }
 
+// Removed takes blocks that the store no longer has, and tells the peers that count on them. A seed would otherwise tell
+// its user that it may leave.
+func (m *Machine) Removed(cids []cid.Cid) {
+	for _, d := range m.dagOrder {
+		var lost []int
+		for _, c := range cids {
+			if i, isLeaf := d.number[c]; isLeaf && d.state == dagKnown && d.have.Has(i) {
+				lost = append(lost, i)
+			}
+		}
+		if len(lost) == 0 {
+			continue
+		}
+
+		for _, l := range d.links {
+			m.retract(l, lost)
+		}
+		for _, i := range lost {
+			d.have.Remove(i)
+			d.stock.PutTail(i, d.stock.Size(i), 0)
+		}
+	}
+}
+
+// retract takes back the announcements of leaves that are about to leave the stock, and refuses the requests for them.
+// Without a channel of its own, a peer is told only of leaves that it has.
+func (m *Machine) retract(l *link, lost []int) {
+	if l.theirs.state == channelOpen {
+		list := rangesOf(slices.DeleteFunc(slices.Clone(lost), func(i int) bool { return !l.shows(i) }))
+		l.queue.Remove(func(i int) bool { return frame.InRanges(list, i) })
+		for part := range slices.Chunk(list, frame.RangesMax) {
+			m.send(l.r, frame.Miss{Channel: l.theirs.number, Reason: frame.MissGone, Ranges: part})
+		}
+	} else if l.mine.state == channelOpen {
+		list := rangesOf(slices.DeleteFunc(slices.Clone(lost), func(i int) bool { return !l.has.Has(i) }))
+		for part := range slices.Chunk(list, frame.RangesMax) {
+			m.send(l.r, frame.Lost{Channel: l.mine.number, Ranges: part})
+		}
+	}
+}
+
 // Dropped takes blocks that were delivered, and that the store has refused. It acknowledges the leaves to the peers that
 // have them, since a sender counts a reply against its uplink until then. But it does not say that they are here: a seed
 // would tell its user that it may leave.

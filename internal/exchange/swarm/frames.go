@@ -60,6 +60,8 @@ func (m *Machine) frame(r *remote, f frame.Frame) bool {
 		return r.onTheirs(f.Channel, func(l *link) bool { m.handleCancel(l, f.Ranges); return true })
 	case frame.Got:
 		return r.onTheirs(f.Channel, func(l *link) bool { m.announced(l, f.Ranges); return true })
+	case frame.Lost:
+		return r.onTheirs(f.Channel, func(l *link) bool { l.loseLeaves(f.Ranges); return true })
 	case frame.Close:
 		if l := r.byTheirs(f.Channel); l != nil { // also one that we have not answered yet
 			m.forgetTheirs(l)

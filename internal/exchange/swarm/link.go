@@ -140,6 +140,21 @@ func (l *link) addLeaf(i int) {
 	}
 }
 
+// loseLeaves forgets that the peer has some leaves, and tells the download.
+func (l *link) loseLeaves(list []frame.Range) {
+	for _, r := range list {
+		for i := r.First; i < min(r.First+r.Count, len(l.d.leaves)); i++ {
+			if l.receiver != nil && l.has.Has(i) {
+				l.receiver.hasLost = true
+			}
+			l.removeLeaf(i)
+			if l.supplier != nil {
+				l.supplier.Loses(i)
+			}
+		}
+	}
+}
+
 // removeLeaves forgets all that the peer has announced.
 func (l *link) removeLeaves() {
 	l.early = nil

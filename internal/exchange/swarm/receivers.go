@@ -17,8 +17,9 @@ const receiversMax = 128
 
 // receiverState is the progress of a peer that fetches a DAG from us. It outlives the link.
 type receiverState struct {
-	id  peer.ID
-	has leafset.Set // announced by it; a leaf that was only written may still be in our socket
+	id      peer.ID
+	has     leafset.Set // announced by it; a leaf that was only written may still be in our socket
+	hasLost bool        // it has not kept all of those, like a reader whose store is smaller than the DAG
 }
 
 // Receiver is the progress of a peer that fetches a DAG.
@@ -116,7 +117,7 @@ func (m *Machine) Elsewhere(root cid.Cid) (have, of int) {
 		switch l := r.linkTo(d); {
 		case l != nil:
 			all.AddAll(l.has) // not t.has, which keeps leaves that the peer has lost since
-		case t.has.Count() == len(d.leaves): // a peer that is done confirms nothing more
+		case !t.hasLost && t.has.Count() == len(d.leaves): // a peer that is done confirms nothing more
 			all.AddAll(t.has)
 		}
 	}

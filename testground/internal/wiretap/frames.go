@@ -75,6 +75,8 @@ func frameType(f frame.Frame) (name string, count int64) {
 		return "HAVE_TAIL", 1
 	case frame.GotTail:
 		return "GOT_TAIL", 1
+	case frame.Lost:
+		return "LOST", sum(f.Ranges)
 	case frame.Describe:
 		return "DESCRIBE", 1
 	case frame.Pieces:

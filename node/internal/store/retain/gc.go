@@ -279,6 +279,9 @@ func (k *Collector) sweep(ctx context.Context, listed iter.Seq2[cid.Cid, error],
 			return err
 		}
 
+		if !dry {
+			k.removed(ctx, garbage...)
+		}
 		for _, c := range garbage {
 			res.Freed += int64(sizes[c])
 			if removed != nil {

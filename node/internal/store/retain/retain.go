@@ -66,6 +66,8 @@ type Options struct {
 	Life *lifetime.Lifetime
 	// Unsaved returns a block that has arrived and is not stored yet. Default: there is none.
 	Unsaved func(cid.Cid) (block.Block, bool)
+	// Removed is called with blocks that a garbage collection or an eviction has deleted. Default: nothing.
+	Removed func(context.Context, ...cid.Cid)
 	// Collected is called at the end of a garbage collection or an eviction. Default: nothing.
 	Collected func(context.Context)
 	// Logger gets events for the operator. Default: discarded.
@@ -79,6 +81,7 @@ type Collector struct {
 	disk      *disk.Store
 	state     ds.Datastore
 	unsaved   func(cid.Cid) (block.Block, bool)
+	removed   func(context.Context, ...cid.Cid)
 	collected func(context.Context)
 	log       *slog.Logger
 	sets      []RootSet
@@ -101,11 +104,15 @@ func New(o Options) *Collector {
 	if o.Unsaved == nil {
 		o.Unsaved = func(cid.Cid) (block.Block, bool) { return block.Block{}, false }
 	}
+	if o.Removed == nil {
+		o.Removed = func(context.Context, ...cid.Cid) {}
+	}
 	if o.Collected == nil {
 		o.Collected = func(context.Context) {}
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	k := &Collector{store: newStore(o.Store, o.Settled), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved, collected: o.Collected, log: o.Logger,
+	k := &Collector{store: newStore(o.Store, o.Settled), files: o.Files, disk: o.Disk, state: o.State, unsaved: o.Unsaved,
+		removed: o.Removed, collected: o.Collected, log: o.Logger,
 		roomRequests: make(chan roomRequest), ended: make(chan struct{})}
 	k.counts = refcount.New(refcount.Options{DB: cmp.Or(o.Indexes, new(derived.DB)), Roots: countedRoots{k}, Blocks: withUnsaved{k},
 		IsLeaf: k.isLeaf, Life: cmp.Or(o.Life, new(lifetime.Lifetime))})
