@@ -24,27 +24,13 @@ func (d *driver) ban(ctx context.Context, p peer.ID) {
 // ban disconnects a peer and refuses it for the duration d.
 func (x *Exchange) ban(p peer.ID, d time.Duration) {
 	x.log.Info("peer banned", "peer", p, "for", d)
-	x.mu.Lock()
-	if len(x.banned) >= bannedMax {
-		for old, until := range x.banned {
-			if len(x.banned) < bannedMax/2 && time.Now().Before(until) {
-				break
-			}
-			delete(x.banned, old)
-		}
+	if x.banned.Add(p, time.Now().Add(d)) {
+		x.log.Warn("too many banned peers: the oldest ban has ended", "limit", bannedMax)
 	}
-	x.banned[p] = time.Now().Add(d)
-	x.mu.Unlock()
 	x.spawn(func() { x.host.Network().ClosePeer(p) })
 }
 
 func (x *Exchange) isBanned(p peer.ID) bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	until, banned := x.banned[p]
-	if banned && time.Now().After(until) {
-		delete(x.banned, p)
-		return false
-	}
-	return banned
+	until, _ := x.banned.Peek(p)
+	return time.Now().Before(until)
 }

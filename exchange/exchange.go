@@ -53,6 +53,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -176,6 +177,7 @@ type Exchange struct {
 	offers          offers
 	publicProviders *publicProviders
 	changed         changed
+	banned          *lru.Cache[peer.ID, time.Time] // until when
 	sliced          *leafCache
 	idle            sync.Pool    // of *outgoing
 	buffers         recycle.Pool // of inbound messages
@@ -194,7 +196,6 @@ type Exchange struct {
 	sessions   map[uint64]*Session
 	inbound    map[peer.ID]*inbound
 	receptions map[channelID]*reception // written only by the loop, which reads it without mu
-	banned     map[peer.ID]time.Time
 	preferred  map[peer.ID]bool
 }
 
@@ -218,6 +219,7 @@ func New(h host.Host, o Options) *Exchange {
 	}
 	o.unsavedSizeMax = max(o.unsavedSizeMax, 2*wire.MessageSizeMax)
 
+	banned, _ := lru.New[peer.ID, time.Time](bannedMax) // it fails only without a size
 	return &Exchange{
 		host:            h,
 		o:               o,
@@ -244,7 +246,7 @@ func New(h host.Host, o Options) *Exchange {
 		sessions:        make(map[uint64]*Session),
 		inbound:         make(map[peer.ID]*inbound),
 		receptions:      make(map[channelID]*reception),
-		banned:          make(map[peer.ID]time.Time),
+		banned:          banned,
 		preferred:       make(map[peer.ID]bool),
 		up:              newPacer(o.Limits.UpBytesPerSec, paceBurst),
 		brake:           newPacer(0, brakeBurst),

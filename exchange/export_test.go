@@ -23,3 +23,5 @@ func (o Options) WithUnsavedSizeMax(size int64) Options {
 	o.unsavedSizeMax = size
 	return o
 }
+
+const WaitersMax = waitersMax

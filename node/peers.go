@@ -121,7 +121,9 @@ func (n *Node) connectNamed(ctx context.Context, addr string, ai peer.AddrInfo) 
 // trust treats a peer as named by the operator: faults do not ban it, its private addresses are dialled, and it
 // belongs to the node's own network.
 func (n *Node) trust(p peer.ID) {
-	n.scores.Name(p)
+	if !n.scores.Name(p) {
+		n.log.Info("too many peers are named: this one can be banned for faults, unless it is allowed", "peer", p)
+	}
 	n.relays.Name(p)
 	n.border.Admit(p)
 }

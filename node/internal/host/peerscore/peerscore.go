@@ -193,14 +193,16 @@ func (b *Book) statusAt(p peer.ID, now time.Time) Status {
 }
 
 // Name records that the operator has named a peer. That lifts a ban for faults, and prevents new ones until the
-// next start. A ban by the operator stays.
-func (b *Book) Name(p peer.ID) {
+// next start. A ban by the operator stays. It returns false if too many are named: the first, which the settings name, stay so.
+func (b *Book) Name(p peer.ID) (isNamed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.bans, p)
 	if len(b.named) < namedMax {
 		b.named[p] = struct{}{}
 	}
+	_, isNamed = b.named[p]
+	return isNamed
 }
 
 // Of returns a peer's entry.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -169,6 +170,16 @@ func TestPeersMax(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestFirstNamedPeersStayNamed(t *testing.T) {
+	b, named := open(t, memory()), 0
+	for named < 100_000 && b.Name(peer.ID(strconv.Itoa(named))) {
+		named++
+	}
+	if named == 100_000 || !b.Name("0") || b.Of("0").Status != peerscore.Trusted {
+		t.Errorf("after %d names, the first is %v", named, b.Of("0").Status)
+	}
 }
 
 func TestEveryKindCostsItsWeight(t *testing.T) {
