@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -16,15 +18,6 @@ type Version struct {
 	Cid      string `json:"cid"`
 	Sequence uint64 `json:"sequence"`
 	Source   string `json:"source"`
-}
-
-// Follower is a connected peer that follows a live share.
-type Follower struct {
-	Peer string `json:"peer"`
-	// Version is the root that the peer says it has in full. It is empty before its first.
-	Version  string `json:"version,omitempty"`
-	Sequence uint64 `json:"sequence,omitempty"`
-	Current  bool   `json:"current"` // that version is the newest
 }
 
 // exclusionsBytesMax bounds the form of SetExclusions, in which a byte of text may take three.
@@ -50,11 +43,6 @@ func (c *Client) Exclusions(ctx context.Context, live string) (string, error) {
 func (c *Client) SetExclusions(ctx context.Context, live, text string) error {
 	_, err := postForm[exclusions](ctx, c, "live/exclusions", url.Values{"live": {live}, "text": {text}})
 	return err
-}
-
-// Followers yields the connected followers of the share with that ShareOptions.Live.
-func (c *Client) Followers(ctx context.Context, live string) iter.Seq2[Follower, error] {
-	return items[Follower](ctx, c, "live/followers", url.Values{"live": {live}})
 }
 
 // MoveLive gives a live share another ShareOptions.Live. Its ticket, versions and exclusions stay.
@@ -89,7 +77,14 @@ func (c *Client) UnpinNewest(ctx context.Context, ref string) (Pin, error) {
 }
 
 func followingPinOf(p node.FollowingPin) Pin {
-	return Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Follows: p.Follows}
+	return Pin{Cid: p.Cid.String(), Name: p.Name, Created: p.Created, Follows: p.Follows, Newest: textOrEmpty(p.Newest), Behind: p.Behind, Problem: p.Problem}
+}
+
+func textOrEmpty(c cid.Cid) string {
+	if !c.Defined() {
+		return ""
+	}
+	return c.String()
 }
 
 func versionOf(v node.Version) Version { return Version{v.Cid.String(), v.Sequence, v.Source} }
@@ -111,23 +106,6 @@ func (s *server) exclusions(ctx context.Context, r *request) (any, error) {
 
 func (s *server) setExclusions(ctx context.Context, r *request) (any, error) {
 	return nil, adapter.Of(s.node).SetExclusions(ctx, r.text("live"), r.text("text"))
-}
-
-func (s *server) followers(ctx context.Context, r *request) (any, error) {
-	x, err := adapter.Of(s.node).FindLive(ctx, r.text("live"))
-	if err != nil {
-		return nil, err
-	}
-	for _, f := range adapter.Of(s.node).Followers(x.Cid) {
-		item := Follower{Peer: f.Peer.String(), Sequence: f.Sequence, Current: f.Cid == x.Version}
-		if f.Cid.Defined() {
-			item.Version = f.Cid.String()
-		}
-		if err := r.out.item(item); err != nil {
-			return nil, err
-		}
-	}
-	return nil, nil
 }
 
 func (s *server) moveLive(ctx context.Context, r *request) (any, error) {

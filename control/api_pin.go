@@ -24,7 +24,11 @@ type Pin struct {
 	Private bool      `json:"private,omitempty"`  // see node.Pin
 	InPlace bool      `json:"in_place,omitempty"` // see Client.InPlace
 	Direct  bool      `json:"direct,omitempty"`   // see node.Pin
-	Follows string    `json:"follows,omitempty"`  // see node.FollowingPin
+	Follows string    `json:"follows,omitempty"`  // see node.FollowingPin, also for the following fields
+
+	Newest  string    `json:"newest,omitempty"`
+	Behind  time.Time `json:"behind,omitzero"`
+	Problem string    `json:"problem,omitempty"`
 }
 
 // Pin fetches the DAG below r and pins it. Private content gets a private pin.

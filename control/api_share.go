@@ -44,6 +44,7 @@ type ShareOptions struct {
 	Internet bool // the ticket's holders meet through the public IPFS network
 
 	Live   string // identifies a live share, of which the content is the newest version; see node.ShareOptions
+	Series string // labels a live share
 	Update bool   // the live share must exist
 }
 
@@ -66,6 +67,9 @@ func (o *ShareOptions) addTo(q url.Values) {
 	if o.Live != "" {
 		q.Set("live", o.Live)
 	}
+	if o.Series != "" {
+		q.Set("series", o.Series)
+	}
 	if o.Expires != 0 {
 		q.Set("expires", o.Expires.String())
 	}
@@ -84,6 +88,7 @@ type Share struct {
 	InPlace bool      `json:"in_place,omitempty"` // see Client.InPlace
 	Paused  bool      `json:"paused,omitempty"`   // a ticket is paused: see Client.ResumeShare
 	Live    string    `json:"live,omitempty"`     // see ShareOptions; a list then has the share's key as Cid
+	Series  string    `json:"series,omitempty"`   // see ShareOptions
 	Version string    `json:"version,omitempty"`  // the newest root of a live share
 
 	Tickets   []IssuedTicket `json:"tickets,omitempty"`   // the live ones, oldest first
@@ -171,7 +176,7 @@ func (s *server) addRoutes(ctx context.Context, r *request, portMapping bool) (a
 
 func shareOf(s node.Share) Share {
 	x := Share{Cid: s.Cid.String(), Name: s.Name, Size: s.Size, Folder: s.Folder, Created: s.Created, Expires: s.Expires,
-		Public: s.Public, Legacy: s.Legacy, InPlace: s.InPlace, Paused: s.Paused, Live: s.Live}
+		Public: s.Public, Legacy: s.Legacy, InPlace: s.InPlace, Paused: s.Paused, Live: s.Live, Series: s.Series}
 	if s.Version.Defined() {
 		x.Version = s.Version.String()
 	}
@@ -185,7 +190,7 @@ func (p *params) share() *node.ShareOptions {
 		return nil
 	}
 	o := &node.ShareOptions{Name: p.text("name"), Public: p.flag("public"), Internet: p.flag("internet"),
-		Live: p.text("live"), Update: p.flag("update")}
+		Live: p.text("live"), Series: p.text("series"), Update: p.flag("update")}
 	if p.text("private") != "" && !p.flag("private") && !o.Public {
 		p.refuse("private", errors.New("legacy tickets are no longer issued; share privately, or with public=true"))
 	}

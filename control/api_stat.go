@@ -18,9 +18,11 @@ import (
 // Keys may be added, but keep their name, type and meaning. Counters start at zero with
 // the process, and parts that the node does not run are nil.
 type Stat struct {
-	ID             string               `json:"id"`    // peer ID
-	Peers          int                  `json:"peers"` // connected peers
-	Pins           int                  `json:"pins"`  // pinned roots
+	ID             string               `json:"id"`             // peer ID
+	Peers          int                  `json:"peers"`          // connected peers
+	Pins           int                  `json:"pins"`           // pinned roots, including those of following pins
+	FollowingPins  int                  `json:"following_pins"` // pins that follow a live ticket or a name
+	PinsBehind     int                  `json:"pins_behind"`    // of those, the ones that lack a known version, or follow no more
 	Store          *disk.Stats          `json:"store,omitempty"`
 	Exchange       *ExchangeStat        `json:"exchange,omitempty"`
 	InPlace        *node.InPlaceStats   `json:"in_place,omitempty"`
@@ -119,7 +121,8 @@ func (c *Client) Stat(ctx context.Context) (node.Stats, error) {
 
 func statOf(s node.Stats) Stat {
 	st := Stat{
-		ID: s.ID, Peers: s.Peers, Pins: s.Pins, CollectedBytes: s.CollectedBytes, WebSentBytes: s.WebSentBytes,
+		ID: s.ID, Peers: s.Peers, Pins: s.Pins, FollowingPins: s.FollowingPins, PinsBehind: s.PinsBehind,
+		CollectedBytes: s.CollectedBytes, WebSentBytes: s.WebSentBytes,
 		Store: s.Store, InPlace: s.InPlace, DHT: s.DHT, Gossip: s.Gossip, Docs: s.Docs, Relay: s.Relay, Keeper: s.Keeper,
 		Denylists: s.Denylists, Delegated: s.Delegated,
 	}

@@ -126,12 +126,20 @@ func (s *server) fileRoutes() []route {
 		// api_live.go
 		{"GET", "live/exclusions", s.events(checked(s.exclusions))},
 		{"POST", "live/exclusions", s.eventsUpTo(exclusionsBytesMax, checked(s.setExclusions))},
-		{"GET", "live/followers", s.events(checked(s.followers))},
 		{"POST", "live/move", s.events(checked(s.moveLive))},
 		{"POST", "live/newest", s.events(checked(s.newest))},
 		{"POST", "live/follow", s.events(endless(checked(s.follow)))},
 		{"POST", "live/pin", s.events(checked(s.pinNewest))},
 		{"POST", "live/unpin", s.events(checked(s.unpinNewest))},
+
+		// api_live_copies.go
+		{"GET", "live/followers", s.events(checked(s.followers))},
+		{"GET", "live/copies", s.events(checked(s.copies))},
+		{"POST", "live/copies", s.events(s.wantCopies)},
+		{"POST", "live/wait", s.events(endless(s.waitCopies))},
+		{"POST", "live/forget", s.events(s.forgetFollower)},
+		{"GET", "live/versions", s.events(checked(s.liveVersions))},
+		{"POST", "live/revert", s.events(s.revertLive)},
 		// api_web.go
 		{"POST", "tickets/web", s.events(checked(s.webLink))},
 		{"GET", "links/ls", s.events(listed(s.links))},

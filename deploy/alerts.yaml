@@ -63,3 +63,25 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses peers that it should relay for"
           description: "It is at its limit of reservations or circuits. Run a second relay, or restrict this one with relay_allow."
+      - alert: CopiesMissing
+        # A daemon exports the first pair, and p2pnode folders run the second.
+        expr: p2pnode_share_copies < p2pnode_share_copies_wanted or p2pnode_folder_copies < p2pnode_folder_copies_wanted
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.share }}{{ $labels.folder }} on {{ $labels.instance }} has only {{ $value }} copies of its newest version"
+          description: "p2pnode shares ls names the followers that are lost or behind. Repair them, or retire them with p2pnode shares forget."
+      - alert: PinBehind
+        expr: p2pnode_pin_behind == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks the newest version of {{ $labels.name }} ({{ $labels.follows }})"
+          description: "p2pnode doctor says why. The version may not fit, its sources may be away, or the ticket may have ended."
+      - alert: FolderFails
+        expr: p2pnode_folder_problem == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot {{ $labels.role }} {{ $labels.folder }}"
+          description: "p2pnode folders ls names the problem."

@@ -111,3 +111,43 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 35m
         exp_samples: [{labels: '{alertname="RelayFull",instance="bad"}', value: 1}]
+  - name: CopiesMissing
+    interval: 1m
+    input_series:
+      - {series: 'p2pnode_share_copies{instance="bad",share="maps"}', values: "2x40"}
+      - {series: 'p2pnode_share_copies_wanted{instance="bad",share="maps"}', values: "3x40"}
+      - {series: 'p2pnode_folder_copies{instance="bad",folder="/maps"}', values: "0x40"}
+      - {series: 'p2pnode_folder_copies_wanted{instance="bad",folder="/maps"}', values: "1x40"}
+      - {series: 'p2pnode_share_copies{instance="updated",share="maps"}', values: "0x10 3x30"}
+      - {series: 'p2pnode_share_copies_wanted{instance="updated",share="maps"}', values: "3x40"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 29m
+        exp_samples: []
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="CopiesMissing",instance="bad"}', value: 2}]
+  - name: PinBehind
+    interval: 1m
+    input_series:
+      - {series: 'p2pnode_pin_behind{instance="bad"}', values: "1x70"}
+      - {series: 'p2pnode_pin_behind{instance="updated"}', values: "1x30 0x40"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 59m
+        exp_samples: []
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="PinBehind",instance="bad"}', value: 1}]
+  - name: FolderFails
+    interval: 1m
+    input_series:
+      - {series: 'p2pnode_folder_problem{instance="bad"}', values: "1x40"}
+      - {series: 'p2pnode_folder_problem{instance="retried"}', values: "1x5 0x40"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 29m
+        exp_samples: []
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="FolderFails",instance="bad"}', value: 1}]

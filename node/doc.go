@@ -25,6 +25,8 @@
 //     [Node.AddRoutes], [Node.TicketRoute].
 //   - Follow the versions that are added with ShareOptions.Live: [Node.Follow], [Node.Newest], [Node.PinNewest],
 //     [Node.FollowingPins], [Node.UnpinNewest].
+//   - Look after a live share: [Node.Copies], [Node.WantCopies], [Node.WaitCopies], [Node.ForgetFollower],
+//     [Node.LiveVersions], [Node.RevertLive].
 //   - Publish and resolve IPNS names: [Node.PublishName], [Node.Names], [Node.ResolveName], [Node.ResolvePath],
 //     [Node.GetValue], [Node.GetCachedValue]. Their keys: [Node.GenerateKey], [Node.Keys], [Node.ImportKey],
 //     [Node.ExportKey], [Node.RenameKey], [Node.RemoveKey].

@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
+	"github.com/p2pnode/p2pnode/node/internal/access/followers"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 	"github.com/p2pnode/p2pnode/node/internal/routing/namesys"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -167,8 +168,26 @@ func (n *Node) followName(ctx context.Context, name namesys.Path, yield func(Ver
 
 // Applied lets the publisher of a followed ticket know that the caller has all of a version. A name has no receipts.
 func (n adapterAPI) Applied(ref string, v Version) {
+	n.applied(ref, followers.Receipt{Cid: v.Cid, Sequence: v.Sequence})
+}
+
+// AppliedInPart is Applied for a caller that takes only some files of each version.
+func (n adapterAPI) AppliedInPart(ref string, v Version) {
+	n.applied(ref, followers.Receipt{Cid: v.Cid, Sequence: v.Sequence, Partial: true})
+}
+
+func (n *Node) applied(ref string, r followers.Receipt) {
 	if t, err := ticket.Parse(ref); err == nil {
-		n.holders.Applied(t, holders.Receipt{Cid: v.Cid, Sequence: v.Sequence})
+		n.holders.Applied(t, r)
+	}
+}
+
+// TakeLeave delivers the news of Applied for a caller that runs no Follow. It gives up after a few seconds.
+func (n adapterAPI) TakeLeave(ctx context.Context, ref string) {
+	if t, err := ticket.Parse(ref); err == nil && n.host != nil {
+		ctx, unbind := n.life.Bind(ctx)
+		defer unbind()
+		n.holders.TakeLeave(ctx, t)
 	}
 }
 
@@ -181,6 +200,3 @@ func (n adapterAPI) Contact(ref string) time.Time {
 	}
 	return n.holders.Contact(t)
 }
-
-// Followers lists the connected followers of the live share with a key.
-func (n adapterAPI) Followers(key cid.Cid) []holders.Follower { return n.holders.Followers(key) }

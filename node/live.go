@@ -32,6 +32,10 @@ func (n *Node) publish(ctx context.Context, s share.Share, terms share.Ticket, o
 	if o.Live == "" || len(o.Live) > liveSizeMax {
 		return s, fmt.Errorf("%w: its share has an identity of 1 to %d bytes", ErrLiveTerms, liveSizeMax)
 	}
+	if err := share.CheckName(o.Series); err != nil {
+		return s, err
+	}
+	s.Live.Series = o.Series
 	defer n.versionAdded(ctx)
 	defer n.store.Hold(s.Cid)() // the add protects only the blocks that it has written
 	s, err := n.shares.Publish(ctx, o.Live, s, terms, o.Update)
@@ -97,10 +101,10 @@ func (n *Node) removeShared(ctx context.Context, root cid.Cid) error {
 	if root.Type() != cid.Libp2pKey {
 		return n.collector.Remove(ctx, root)
 	}
-	if _, err := n.names.Remove(ctx, liveLabel(root)); !errors.Is(err, namesys.ErrNoKey) {
+	if _, err := n.names.Remove(ctx, liveLabel(root)); err != nil && !errors.Is(err, namesys.ErrNoKey) {
 		return err
 	}
-	return nil
+	return n.followers.Drop(ctx, root)
 }
 
 // FindLive returns the share with that ShareOptions.Live, or ErrNotShared.

@@ -32,8 +32,8 @@ func TestAPublisherLearnsItsFollowersVersions(t *testing.T) {
 	awaitReceipt := func(want cid.Cid) {
 		t.Helper()
 		testbed.Await(t, time.Minute, "the receipt", func() bool {
-			list := adapter.Of(publisher).Followers(parsed(t, text).Root)
-			return len(list) == 1 && list[0].Peer == f.ID() && list[0].Cid == want
+			list := must.Get(publisher.Copies(t.Context(), liveID)).Followers
+			return len(list) == 1 && list[0].Peer == f.ID() && list[0].Version == want && list[0].Connected
 		})
 	}
 	one := f.await("one")

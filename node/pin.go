@@ -56,7 +56,7 @@ func (n *Node) openPins(ctx context.Context) (err error) {
 	if n.directPins, err = pin.OpenDirect(ctx, n.collector, n.state, n.readOnly); err != nil {
 		return err
 	}
-	n.following = &following{stop: make(map[cid.Cid]context.CancelFunc)}
+	n.following = new(following)
 	n.following.pins, err = pin.OpenFollowing(ctx, n.collector, n.state, n.readOnly)
 	n.background("following pins", n.resumeMoving)
 	return err

@@ -31,14 +31,19 @@ type FollowingPin struct {
 	Follows string    `json:"follows"` // /ipns/NAME, or the ID of a ticket
 	Name    string    `json:"name,omitempty"`
 	Created time.Time `json:"created"`
+
+	// The following fields are zero while the pin is up to date, and on an offline node.
+	Newest  cid.Cid   `json:"newest,omitzero"`   // a later version, which the pin lacks
+	Behind  time.Time `json:"behind,omitzero"`   // since when it lacks a version, or follows no more
+	Problem string    `json:"problem,omitempty"` // why its last move has failed or, without Newest, why it follows no more
 }
 
 // following is the part of a Node that moves pins.
 type following struct {
 	pins *pin.FollowingSet
 
-	mu   sync.Mutex                     // guards the following field; held while a record is written
-	stop map[cid.Cid]context.CancelFunc // ends the moves of a pin, by its key
+	mu     sync.Mutex // held while a record is written, or movers changed
+	movers sync.Map   // of *mover, by the pin's key; read without mu, so that a stalled disk does not stall Stats
 }
 
 // label names a reference without a ticket's secret.
@@ -49,14 +54,23 @@ func (r liveRef) label() string {
 	return r.name.String()
 }
 
-func followingPinOf(f pin.Following) FollowingPin {
+func labelOf(f pin.Following) string {
 	r, _ := parseLive(f.Ref) // PinNewest has parsed it
-	return FollowingPin{f.Cid, r.label(), f.Name, f.Created}
+	return r.label()
+}
+
+func followingPinOf(f pin.Following, l lag) FollowingPin {
+	p := FollowingPin{Cid: f.Cid, Follows: labelOf(f), Name: f.Name, Created: f.Created, Newest: l.newest, Behind: l.since}
+	if l.err != nil {
+		p.Problem = l.err.Error()
+	}
+	return p
 }
 
 // PinNewest fetches and pins the [Node.Newest] version of a live ticket or a name. From then on, also after a restart,
 // the pin moves to each new version once that is stored. It stays where it is when its ticket ends. It never
-// makes private content public. name and progress are those of Pin.
+// makes private content public. A version that cannot fit is not fetched: the error is then disk.ErrFull, and a pin stays
+// behind until there is room. name and progress are those of Pin.
 func (n *Node) PinNewest(ctx context.Context, ref, name string, progress func(PinProgress)) (_ FollowingPin, err error) {
 	ctx, call, err := n.life.Admit(ctx)
 	if err != nil {
@@ -77,13 +91,17 @@ func (n *Node) PinNewest(ctx context.Context, ref, name string, progress func(Pi
 	v, err := n.Newest(ctx, ref)
 	if err == nil {
 		f.Cid, f.Sequence = v.Cid, v.Sequence
+		_, err = n.checkVersionFits(ctx, n.readerFor(f), cid.Undef, v.Cid)
+		err = n.explainHidden(ctx, n.readerFor(f), err)
+	}
+	if err == nil {
 		_, err = n.fetchAndKeep(ctx, call, n.readerFor(f), unixfs.Path{Root: v.Cid}, nil, progress, func(cid.Cid) error { return n.putFollowing(ctx, f) })
 	}
 	if err != nil {
 		return FollowingPin{}, opError("pin "+r.label(), err)
 	}
 	n.startMoving(f.Key)
-	return followingPinOf(f), nil
+	return followingPinOf(f, lag{}), nil
 }
 
 // readerFor keeps the owner of a name from publishing this node's private blocks by linking to them.
@@ -108,7 +126,9 @@ func (n *Node) putFollowing(ctx context.Context, f pin.Following) error {
 // FollowingPins yields the pins of PinNewest, which are not among Pins.
 func (n *Node) FollowingPins(ctx context.Context) iter.Seq2[FollowingPin, error] {
 	list := func(ctx context.Context) ([]pin.Following, error) { return n.following.pins.List(ctx) }
-	return admitList(ctx, n, list, func(_ context.Context, f pin.Following) (FollowingPin, error) { return followingPinOf(f), nil })
+	return admitList(ctx, n, list, func(_ context.Context, f pin.Following) (FollowingPin, error) {
+		return followingPinOf(f, n.following.lagOf(f.Key)), nil
+	})
 }
 
 // UnpinNewest removes a pin of PinNewest, given its ticket, or its Follows or Cid. The error is ErrNotPinned if there is none.
@@ -121,7 +141,7 @@ func (n *Node) UnpinNewest(ctx context.Context, ref string) (FollowingPin, error
 		defer n.following.mu.Unlock()
 		list, err := n.following.pins.List(ctx)
 		for _, f := range list {
-			if p := followingPinOf(f); p.Follows == ref || p.Cid.String() == ref {
+			if p := followingPinOf(f, lag{}); p.Follows == ref || p.Cid.String() == ref {
 				if err = n.following.pins.Remove(ctx, f.Key); err == nil {
 					n.following.end(f.Key)
 					n.holders.Reconsider()
@@ -135,9 +155,8 @@ func (n *Node) UnpinNewest(ctx context.Context, ref string) (FollowingPin, error
 
 // end is called with mu held.
 func (f *following) end(key cid.Cid) {
-	if stop := f.stop[key]; stop != nil {
-		stop()
-		delete(f.stop, key)
+	if m, ok := f.movers.LoadAndDelete(key); ok {
+		m.(*mover).stop()
 	}
 }
 
@@ -158,10 +177,12 @@ func (n *Node) startMoving(key cid.Cid) {
 	defer n.following.mu.Unlock()
 	n.following.end(key)
 	ctx, stop := context.WithCancel(context.Background())
-	n.following.stop[key] = stop
+	m := &mover{stop: stop}
+	n.following.movers.Store(key, m)
 	go func() {
-		err := n.admit(ctx, "move pin", func(ctx context.Context) error { return n.keepMoving(ctx, key) })
+		err := n.admit(ctx, "move pin", func(ctx context.Context) error { return n.keepMoving(ctx, key, m) })
 		if ctx.Err() == nil && !errors.Is(err, ErrClosed) {
+			m.noteEnd(err)
 			n.log.Warn("a pin follows no more, and keeps its last version", "err", err)
 		}
 	}()
@@ -170,20 +191,27 @@ func (n *Node) startMoving(key cid.Cid) {
 // keepMoving returns why a pin's ticket or ctx has ended. A running move is finished before the next begins, so a
 // pin still moves if new versions keep coming. A failed one gives way to a newer version, which reuses its
 // blocks.
-func (n *Node) keepMoving(ctx context.Context, key cid.Cid) error {
+func (n *Node) keepMoving(ctx context.Context, key cid.Cid, m *mover) error {
 	f, err := n.following.pins.Get(ctx, key)
 	if err != nil {
 		return err
 	}
-	label := followingPinOf(f).Follows
+	label := labelOf(f)
+	var short shortage
 	return opError("follow "+label, n.follow(ctx, f.Ref, func(v Version) bool {
 		for pause := range backoff.Delays(movePauseMin, movePauseMax) {
-			err := n.move(ctx, &f, v)
+			m.noteTarget(f, v)
+			err := n.move(ctx, &f, v, &short)
 			adapterAPI{n}.Applied(f.Ref, Version{Cid: f.Cid, Sequence: f.Sequence})
-			if err == nil || ctx.Err() != nil {
+			if ctx.Err() != nil {
 				break
 			}
-			n.log.Warn("cannot move a pin to its newest version", "follows", label, "err", err)
+			if isNew := m.noteResult(err); err == nil {
+				break
+			} else if isNew {
+				n.log.Warn("cannot move a pin to its newest version", "follows", label, "err", err)
+			}
+
 			backoff.Sleep(ctx, pause)
 			if newest, err := n.Newest(ctx, f.Ref); err == nil {
 				v = newest
@@ -195,7 +223,7 @@ func (n *Node) keepMoving(ctx context.Context, key cid.Cid) error {
 	}))
 }
 
-func (n *Node) move(ctx context.Context, f *pin.Following, to Version) error {
+func (n *Node) move(ctx context.Context, f *pin.Following, to Version, short *shortage) error {
 	unchanged := to.Sequence == f.Sequence && to.Cid == f.Cid
 	if to.Sequence < f.Sequence || unchanged {
 		return nil
@@ -203,8 +231,7 @@ func (n *Node) move(ctx context.Context, f *pin.Following, to Version) error {
 	defer n.store.Hold(to.Cid)()
 	next := *f
 	next.Cid, next.Sequence = to.Cid, to.Sequence
-	err := n.collector.WithRoom(ctx, func() error { return n.fetchChanges(ctx, n.readerFor(next), f.Cid, to.Cid) })
-	if err != nil {
+	if err := n.fetchIfRoom(ctx, n.readerFor(next), f.Cid, to.Cid, short); err != nil {
 		return n.explainHidden(ctx, n.readerFor(next), err)
 	}
 	if err := n.putFollowing(ctx, next); err != nil {

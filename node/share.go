@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/node/internal/access"
+	"github.com/p2pnode/p2pnode/node/internal/access/followers"
 	"github.com/p2pnode/p2pnode/node/internal/access/holders"
 	"github.com/p2pnode/p2pnode/node/internal/access/receivers"
 	"github.com/p2pnode/p2pnode/node/internal/access/share"
@@ -33,6 +34,7 @@ type sharing struct {
 	peerBlocks *access.Served // nil when offline
 	shares     *share.Set
 	holders    *holders.Holders
+	followers  *followers.Book
 	receivers  *receivers.Book
 	outdating  *outdating // shared with the views of Public
 	routing
@@ -55,6 +57,8 @@ type ShareOptions struct {
 	// identifies the share in this repo, as a folder's path can, and is sent to no peer. The first add sets the terms,
 	// and others are ErrLiveTerms. Public then also publishes /ipns/ and the share's CID as a name.
 	Live string
+	// Series labels a live share, so that a publisher can find it among the Shares from another folder. The first label stays.
+	Series string
 	// Update continues a live share under its terms, and fails with ErrNotShared if that has ended.
 	Update bool
 }
@@ -76,6 +80,7 @@ type Share struct {
 
 	// A live share is listed by the CID of its key.
 	Live    string  `json:"live,omitempty"`   // see ShareOptions
+	Series  string  `json:"series,omitempty"` // see ShareOptions
 	Version cid.Cid `json:"version,omitzero"` // its newest root
 }
 
@@ -92,9 +97,10 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		return n.shares.Fate(ctx, root, id)
 	}
 	n.receivers = receivers.New(receivers.Options{State: n.state, Fate: fate, Logger: n.log})
+	n.followers = followers.New(followers.Options{State: n.state, Share: n.describeLive, Logger: n.log})
 	n.holders, err = holders.Open(ctx, holders.Options{State: n.state, Store: n.files.Known(), Blocks: n.access, Life: n.life, Logger: n.log,
 		IsLeaf: n.files.IsLeaf, Denies: n.denylists.Denies, Keeps: n.keeps, Admitted: n.receivers.Note, Refused: n.receivers.Refused,
-		Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
+		Followers: n.followers, Shares: func(ctx context.Context) []share.Share { return n.shares.Legible(ctx) }})
 	if err != nil {
 		return err
 	}
@@ -103,7 +109,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 		Indexes:   n.indexes,
 		ReadOnly:  n.readOnly,
 		Protect:   n.access.Protect,
-		Changed:   n.holders.Issued,
+		Changed:   n.shareChanged,
 		Ended:     n.receivers.Review,
 		Unprovide: func(ctx context.Context, keys ...cid.Cid) error { return n.provider.Unprovide(ctx, keys...) },
 		Remove:    n.removeShared,
@@ -122,6 +128,7 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 	n.background("keyring", func(context.Context) error { n.holders.Load(); return nil })
 	n.background("shares", n.shares.Run)
 	n.background("receivers", func(ctx context.Context) error { return n.receivers.Run(ctx, n.lineToReceivers()) })
+	n.background("followers", n.followers.Run)
 	n.background("access", n.access.Run)
 	n.outdating = &outdating{published: make(chan struct{}, 1)}
 	n.background("old versions", n.runOutdating)
@@ -188,7 +195,7 @@ func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
 func shareOf(s share.Share) Share {
 	return Share{Cid: s.Cid, Name: s.Newest().Name, Size: s.Size, Folder: s.Folder, Created: s.Created,
 		Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace, Paused: s.Paused(),
-		Live: string(s.Live.ID), Version: s.Live.Head.Root}
+		Live: string(s.Live.ID), Series: s.Live.Series, Version: s.Live.Head.Root}
 }
 
 // FindShare returns the share of a root, or ErrNotShared.

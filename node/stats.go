@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-
 	"fmt"
 
 	"github.com/p2pnode/p2pnode/blockstore/disk"
@@ -33,6 +32,10 @@ type Stats struct {
 	// Keeper is nil unless the node serves owners or still keeps documents.
 	Keeper *replica.KeeperStats `json:"keeper,omitempty"`
 
+	// FollowingPins counts those of Pins that follow, and PinsBehind those of them that are behind; see FollowingPin.
+	FollowingPins int `json:"following_pins"`
+	PinsBehind    int `json:"pins_behind"`
+
 	// CollectedBytes counts the bytes of unpinned blocks removed since Open, by GC or eviction.
 	CollectedBytes int64 `json:"collected_bytes"`
 	// WebSentBytes counts the bytes that web links have sent to browsers since Open, as their sender or their host.
@@ -54,7 +57,8 @@ func (n *Node) Stats() Stats {
 		return Stats{}
 	}
 
-	s := Stats{ID: n.id.String(), Pins: n.pins.Count() + n.directPins.Count(), CollectedBytes: n.collector.Freed()}
+	s := Stats{ID: n.id.String(), Pins: n.countPins(), CollectedBytes: n.collector.Freed()}
+	s.FollowingPins, s.PinsBehind = n.following.pins.Count(), n.following.countBehind()
 	s.WebSentBytes = n.webSent.Load()
 	if n.disk != nil {
 		st := n.disk.Stats()
@@ -87,6 +91,10 @@ func (n *Node) Stats() Stats {
 		s.Relay = &r
 	}
 	return s
+}
+
+func (n *Node) countPins() int {
+	return n.pins.Count() + n.directPins.Count() + n.following.pins.Count()
 }
 
 // Reads counts the blocks and the keys of the state that were looked up or listed in the repo since Open.

@@ -45,6 +45,8 @@ type VerifyResult struct {
 	Missing  int64 `json:"missing"` // blocks that pins need and that could not be fetched again
 	// BadFiles counts the in-place files that were changed or moved, or cannot be read. Their blocks are among Missing.
 	BadFiles int `json:"bad_files,omitempty"`
+	// PinsBehind counts the pins that are behind; see FollowingPin. The versions that they keep are checked like any pin.
+	PinsBehind int `json:"pins_behind,omitempty"`
 }
 
 // Verify hashes every block, proves that no pin is lost, and checks that pinned DAGs are complete. Corrupt blocks are
@@ -76,8 +78,8 @@ func (n *Node) Verify(ctx context.Context, o VerifyOptions) (_ VerifyResult, err
 			call.Aside(func() { o.Problem(problem) })
 		}
 	})
-	return VerifyResult{Blocks: res.Blocks, Bytes: res.Bytes, Corrupt: res.Corrupt, Repaired: res.Repaired, Pins: n.pins.Count() + n.directPins.Count(),
-		Missing: res.Missing, BadFiles: res.Files}, err
+	return VerifyResult{Blocks: res.Blocks, Bytes: res.Bytes, Corrupt: res.Corrupt, Repaired: res.Repaired, Pins: n.countPins(),
+		Missing: res.Missing, BadFiles: res.Files, PinsBehind: n.following.countBehind()}, err
 }
 
 // refetch asks the network for a block that the store has lost.

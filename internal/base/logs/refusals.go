@@ -21,7 +21,12 @@ func Refusals(log *slog.Logger, server string, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		response := &httpstatus.Recorder{ResponseWriter: w}
 		h.ServeHTTP(response, r)
-		if reason, ok := reasons[response.Status()]; ok {
+
+		kind := response.Status()
+		if kind == http.StatusForbidden && w.Header().Get("WWW-Authenticate") != "" { // as Kubo's RPC API asks for a token
+			kind = http.StatusUnauthorized
+		}
+		if reason, ok := reasons[kind]; ok {
 			log.Info(server+" refused a request: "+reason, "status", response.Status())
 		}
 	})

@@ -20,6 +20,9 @@ func (m *Mirror) wants(treePath string, t unixfs.Type) bool {
 	return m.o.Wants == nil || m.o.Wants(treePath, t == unixfs.TypeDir)
 }
 
+// IsPartial reports whether the mirror takes only some entries of a version.
+func (m *Mirror) IsPartial() bool { return m.o.Wants != nil }
+
 // mayDelete reports whether the options let the mirror delete a path that the version lacks.
 func (m *Mirror) mayDelete(at string) bool {
 	e := cmp.Or(m.index.Entries[at], new(extract.Indexed))

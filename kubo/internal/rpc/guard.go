@@ -86,6 +86,7 @@ func (g guard) admit(w http.ResponseWriter, r *http.Request) bool {
 		http.Error(w, "403 - Forbidden: a web page may call only if the setting kubo_api_origins names its origin", http.StatusForbidden)
 	case !g.authenticates(r):
 		// 403 as in Kubo. A 401 would make a browser ask for the password, and then send it on any page's behalf.
+		h.Set("WWW-Authenticate", "Bearer")
 		http.Error(w, "Kubo RPC Access Denied: send a credential of the setting kubo_api_auth, as with ipfs --api-auth", http.StatusForbidden)
 	default:
 		return true

@@ -32,7 +32,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
-// Doctor holds the parts of a node that the checks read. All but Disk, Stalled, Folders, Files, Restored, Keeping and Network are required.
+// Doctor holds the parts of a node that the checks read. All but Disk, Stalled, Folders, Files, Restored, Keeping, Following and Network are required.
 type Doctor struct {
 	Blocks    block.Getter // local ones alone
 	Sizes     Sizer
@@ -48,7 +48,8 @@ type Doctor struct {
 	Tickets   Tickets
 	Restored  func(context.Context) int // counts the documents whose members await a confirmation
 	Keeping   *Keeping                  // nil unless the node is a keeper of documents
-	Network                             // zero while the node is offline
+	Following func(context.Context) []FollowingPin
+	Network   // zero while the node is offline
 }
 
 // Network holds the parts of a node that is online.
@@ -104,6 +105,9 @@ func (d *Doctor) checks(ctx context.Context) []check {
 	}
 	if roots := d.inPlaceRoots(ctx); len(roots) > 0 {
 		list = append(list, check{"in-place", func(ctx context.Context) Finding { return d.checkInPlace(ctx, roots...) }})
+	}
+	for _, f := range d.checkFollowing(ctx) {
+		list = append(list, check{"pins", func(context.Context) Finding { return f }})
 	}
 	if d.Keeping != nil {
 		list = append(list, check{"keeper", d.checkKeeping})

@@ -41,7 +41,7 @@ func readingLines(folder, head, name string) map[string]string {
 	return map[string]string{
 		"cat": folder + "/file", "ls": folder, "get": folder + " -o got", "car export": folder, "find": folder, "backup": "second",
 		"gc": "--dry-run", "man": "man", "config get": "network", "config explain": "network", "pubsub sub": "topic",
-		"key export": "site site.key", "name resolve": name,
+		"key export": "site site.key", "name resolve": name, "shares versions": "folder",
 		"doc get": "notes", "doc at": "notes " + head, "doc log": "notes", "doc export": "notes notes.car", "doc writers": "notes",
 		"doc cat": "notes /file", "doc attachments": "notes", "doc watch": "notes", "doc changes": "notes",
 		"doc keeper ls": "notes", "workspace keeper ls": "acme", "workspace members": "acme", "workspace status": "acme", "workspace watch": "acme",
@@ -70,6 +70,7 @@ func TestReadingCommandsLeaveABackupUnchanged(t *testing.T) {
 	prepare("doc attach notes /file folder/file")
 	prepare("workspace create acme")
 	prepare("workspace add acme plan")
+	prepare("share --live --remember folder")
 	prepare("backup saved")
 	before := fingerprint(t, "saved")
 	lines := readingLines(folder, head, name)

@@ -40,6 +40,8 @@ func exampleSetup(command string) []string {
 		return []string{`TICKET=p2pnode --repo "$REMOTE" share -q --live --once photos`}
 	case "folders pause", "folders resume", "folders rm", "folders move":
 		return []string{`p2pnode share --live --remember photos`}
+	case "shares versions", "shares revert":
+		return []string{`p2pnode share --live --once photos`, `echo sea > photos/bay.jpg`, `p2pnode share --live --once photos`}
 	case "shares rm", "shares resume":
 		return []string{`TICKET=p2pnode share -q draft.txt`, `CID=p2pnode add -q --only-hash draft.txt`}
 	case "downloads rm": // a reader that quits interrupts the download

@@ -23,14 +23,14 @@ import (
 	"github.com/p2pnode/p2pnode/node"
 )
 
-// serveMetrics returns a server of the metrics of a node that has one file and no peers.
+// serveMetrics returns a server of the metrics of a node that has one file, a live share that it also pins, and no peers.
 func serveMetrics(t *testing.T) *httptest.Server {
 	t.Helper()
 	m := metrics.New("v1")
 	m.Folders(func(context.Context) ([]folders.Report, error) {
 		return []folders.Report{
 			{Path: "/a", Role: folders.RoleFollow, Status: live.Status{State: live.Unknown, Contact: time.Unix(7, 0)}},
-			{Path: "/a", Role: folders.RolePublish, Followers: []control.Follower{{Current: true}, {}, {}}},
+			{Path: "/a", Role: folders.RolePublish, Followers: []control.Follower{{Current: true, Connected: true}, {Connected: true}, {Connected: true}, {}}},
 		}, nil
 	})
 	n, err := node.Open(t.Context(), node.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true, Network: "metrics", Libp2p: []libp2p.Option{m.Host}})
@@ -39,6 +39,14 @@ func serveMetrics(t *testing.T) *httptest.Server {
 	}
 	t.Cleanup(func() { n.Close() })
 	if _, err := n.Add(t.Context(), strings.NewReader("hello"), node.AddOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	follow := func(ticket string) {
+		if _, err := n.PinNewest(t.Context(), ticket, "maps", nil); err != nil {
+			t.Error(err)
+		}
+	}
+	if _, err := n.Add(t.Context(), strings.NewReader("maps"), node.AddOptions{Share: &node.ShareOptions{Live: "/maps"}, Ticket: follow}); err != nil {
 		t.Fatal(err)
 	}
 	gateway := m.Gateway(http.NotFoundHandler())
@@ -84,7 +92,7 @@ func TestMetrics(t *testing.T) {
 	for _, line := range []string{
 		"p2pnode_ready 0\n", "p2pnode_store_writable 1\n", "p2pnode_gateway_aborted_total 1\n",
 		`p2pnode_folder_contact_timestamp_seconds{folder="/a",role="follow"} 7`, `p2pnode_folder_followers_behind{folder="/a",role="publish"} 2`,
-		"p2pnode_pins 1\n", `p2pnode_build_info{version="v1"} 1`, `p2pnode_gateway_request_seconds_count{code="404",method="get"} 1`,
+		"p2pnode_pins 2\n", "p2pnode_following_pins 1\n", `name="maps"} 0`, `p2pnode_build_info{version="v1"} 1`, `p2pnode_gateway_request_seconds_count{code="404",method="get"} 1`,
 		`p2pnode_exchange_sent_bytes_total{protocol="swarm"} 0`, "\nlibp2p_", "\ngo_goroutines ", "\nprocess_open_fds ",
 	} {
 		if !bytes.Contains(text, []byte(line)) {

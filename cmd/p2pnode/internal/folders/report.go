@@ -41,7 +41,10 @@ type Report struct {
 	Role string `json:"role"`
 	live.Status
 	Exec      string             `json:"exec,omitempty"`
-	Followers []control.Follower `json:"followers,omitempty"` // the connected ones of a published folder
+	Followers []control.Follower `json:"followers,omitempty"` // the known ones of a published folder
+	// The counts of control.Copies, while a process serves the repo.
+	Copies       int `json:"copies,omitempty"`
+	CopiesWanted int `json:"copies_wanted,omitempty"`
 }
 
 // ask makes the runner apply the list, and returns its answer. The error may be errNoRunner.
@@ -132,7 +135,7 @@ func (l List) Reports(ctx context.Context) (reports []Report, _ error) {
 	return reports, nil
 }
 
-// addFollowers asks the process that serves the repo. Without one, no follower is connected.
+// addFollowers asks the process that serves the repo. Without one, no follower is listed.
 func (l List) addFollowers(ctx context.Context, reports []Report) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
@@ -145,10 +148,8 @@ func (l List) addFollowers(ctx context.Context, reports []Report) {
 		if r.Role != RolePublish {
 			continue
 		}
-		for f, err := range c.Followers(ctx, r.Path) {
-			if err == nil {
-				reports[i].Followers = append(reports[i].Followers, f)
-			}
+		if copies, err := c.Copies(ctx, r.Path); err == nil {
+			reports[i].Followers, reports[i].Copies, reports[i].CopiesWanted = copies.Followers, copies.Have, copies.Wanted
 		}
 	}
 }

@@ -93,6 +93,10 @@ func (f *Follower) Once(ctx context.Context) (node.Version, error) {
 	if err != nil {
 		return v, err
 	}
+	if v.Source == node.SourcePublisher {
+		defer adapter.Of(f.Node).TakeLeave(ctx, f.Ref)
+	}
+
 	for pass := 1; ; pass++ {
 		err := f.sync(ctx, v, true)
 		if !errors.Is(err, block.ErrNotFound) || pass == passesMax {
@@ -143,7 +147,11 @@ func (f *Follower) sync(ctx context.Context, v node.Version, scans bool) error {
 	}
 
 	f.Board.Update(func(s *Status) { s.Version, s.Sequence = v.Cid.String(), v.Sequence })
-	adapter.Of(f.Node).Applied(f.Ref, v)
+	if f.Mirror.IsPartial() {
+		adapter.Of(f.Node).AppliedInPart(f.Ref, v)
+	} else {
+		adapter.Of(f.Node).Applied(f.Ref, v)
+	}
 	return f.Hook.run(ctx, f.Mirror, v)
 }
 

@@ -54,5 +54,6 @@ func Move(ctx context.Context, o PublishOptions, to string, arrive func() error)
 	}
 	p.o.Add.Share.Live = to
 	_ = outfile.Rename(p.indexFile, indexFileOf(p.o)) // it is a cache
+	_ = outfile.Remove(p.indexFile + lockSuffix)      // or a job with a new folder for each run would leave one each time
 	return nil
 }

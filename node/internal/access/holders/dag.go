@@ -12,6 +12,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/p2pnode/p2pnode/internal/content/dag"
+	"github.com/p2pnode/p2pnode/node/internal/access/followers"
 )
 
 // earlierBlocksMin is the least room for the blocks of earlier versions, which slow followers are still fetching.
@@ -26,9 +27,9 @@ type ticketDAG struct {
 	whole  atomic.Bool             // every node was stored when it was walked last
 	blocks atomic.Pointer[dag.Set] // found by that walk
 
-	consulted atomic.Pointer[consultation] // the last one, of a received ticket
-	heard     atomic.Pointer[time.Time]    // when the issuer of a received live ticket last gave its head
-	applied   atomic.Pointer[Receipt]      // see Holders.Applied
+	consulted atomic.Pointer[consultation]      // the last one, of a received ticket
+	heard     atomic.Pointer[time.Time]         // when the issuer of a received live ticket last gave its head
+	applied   atomic.Pointer[followers.Receipt] // see Holders.Applied
 
 	issuerPaused atomic.Bool // the issuer's last answer was that the ticket is paused
 }

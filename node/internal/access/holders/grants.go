@@ -10,13 +10,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/node/internal/access"
+	"github.com/p2pnode/p2pnode/node/internal/access/followers"
 )
 
 // A holder is a connected peer that has proven a ticket. Its fields concern live tickets, and Holders.mu guards them.
 type holder struct {
-	follows bool    // it has waited here for a head
-	answers bool    // it is the issuer, and has answered the last request for the head
-	receipt Receipt // the last that it has sent here or, if it is the issuer, was sent
+	answers bool              // it is the issuer, and has answered the last request for the head
+	receipt followers.Receipt // the last that was sent to it, if it is the issuer
 }
 
 // withHolder calls f with mu held, if a peer has proven a ticket.
@@ -26,6 +26,12 @@ func (h *Holders) withHolder(p peer.ID, s access.Scope, f func(*holder)) {
 	if found := h.grants[p][s]; found != nil {
 		f(found)
 	}
+}
+
+// isProven reports whether a connected peer has proven a ticket.
+func (h *Holders) isProven(p peer.ID, s access.Scope) (proven bool) {
+	h.withHolder(p, s, func(*holder) { proven = true })
+	return proven
 }
 
 // Proof implements access.Prover. It starts from the block, so its cost does not depend on the peer's other proofs.
@@ -107,7 +113,7 @@ func (h *Holders) grant(ctx context.Context, p peer.ID, t *heldTicket) {
 	h.changes.Add(1)
 	h.grants[p][t.scope] = cmp.Or(h.grants[p][t.scope], new(holder))
 	if t.Live && !t.issued {
-		h.grants[p][t.scope].receipt = Receipt{} // an issuer that needs a new proof has forgotten it
+		h.grants[p][t.scope].receipt = followers.Receipt{} // an issuer that needs a new proof has forgotten it
 		h.wakeFollowers()
 	}
 	h.mu.Unlock()
@@ -129,6 +135,11 @@ func (h *Holders) revokeIfGone(p peer.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.grants[p] != nil && !h.connected(p) {
+		for scope := range h.grants[p] {
+			if t := h.ring.byScope[scope]; t != nil && t.issued && t.Live {
+				h.o.Followers.Left(t.Root, p)
+			}
+		}
 		delete(h.grants, p)
 		h.wakeFollowers()
 	}

@@ -64,8 +64,9 @@ func (h *Holders) respondHead(ctx context.Context, s network.Stream, request []b
 	scope, known := access.Scope(request), binary.BigEndian.Uint64(request[len(access.Scope{}):])
 	wait, cancel := context.WithTimeout(ctx, min(time.Duration(request[headRequestSize-1])*time.Second, headWait))
 	defer cancel()
-	if request[headRequestSize-1] > 0 {
-		h.withHolder(s.Conn().RemotePeer(), scope, func(x *holder) { x.follows = true })
+	waits := request[headRequestSize-1] > 0
+	if t := h.validTicket(scope); waits && t != nil && t.issued && t.Live && h.isProven(s.Conn().RemotePeer(), scope) {
+		h.o.Followers.Heard(ctx, t.Root, s.Conn().RemotePeer())
 	}
 	answer := make([]byte, headAnswerSize)
 	for {

@@ -39,6 +39,7 @@ import (
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/node/internal/access"
+	"github.com/p2pnode/p2pnode/node/internal/access/followers"
 	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
 	"github.com/p2pnode/p2pnode/node/internal/access/receivers"
 	"github.com/p2pnode/p2pnode/node/internal/access/reqresp"
@@ -65,6 +66,8 @@ type Options struct {
 	Life   *lifetime.Lifetime                  // ends all work in the background, and waits for it
 	Logger *slog.Logger
 
+	// Followers learns who follows the issued live tickets.
+	Followers *followers.Book
 	// Admitted gets each peer that proves an issued ticket. It must not block.
 	Admitted func(host.Host, receivers.Receiver)
 	// Refused gets each request for a proof that fits no valid ticket. It must not block.

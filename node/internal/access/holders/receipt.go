@@ -1,16 +1,13 @@
 package holders
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multistream"
 
@@ -18,12 +15,13 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/ticket"
 	"github.com/p2pnode/p2pnode/node/internal/access"
+	"github.com/p2pnode/p2pnode/node/internal/access/followers"
 )
 
 // receiptProtocolID tells the issuer of a ticket that a receiver has written its content. A follower names the version
 // by its sequence number, and a single download sends 0 (receipt_download.go).
 //
-//	request: scope (16), sequence number (8), root CID padded with zeros (72)
+//	request: scope (16), sequence number (8), root CID padded with zeros (71), flags (1)
 //	answer:  0 (1)
 const receiptProtocolID = "/p2pnode/receipt/1"
 
@@ -34,32 +32,11 @@ const (
 	paddedCIDSize = 72
 )
 
-// A Receipt names the version that a follower has in full. It is the follower's own claim, and decides nothing.
-type Receipt struct {
-	Cid      cid.Cid
-	Sequence uint64
-}
-
-// A Follower is a connected peer that follows a live share. Its Receipt is zero until it has sent one.
-type Follower struct {
-	Peer peer.ID
-	Receipt
-}
-
-// Followers lists the followers of the live share with a key, by their IDs.
-func (h *Holders) Followers(key cid.Cid) (list []Follower) {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
-	for _, t := range h.ring.byRoot[string(key.Hash())] {
-		for p, proven := range h.grants {
-			if x := proven[t.scope]; t.issued && x != nil && x.follows {
-				list = append(list, Follower{p, x.receipt})
-			}
-		}
-	}
-	slices.SortFunc(list, func(a, b Follower) int { return cmp.Compare(a.Peer, b.Peer) })
-	return list
-}
+// The flags of a receipt; see followers.Receipt. They lie in the padding of the CID, which release 0.6.0 ignores.
+const (
+	receiptPartial = 1 << iota
+	receiptOnce
+)
 
 // Contact returns when the issuer of a received live ticket last gave its head, or zero.
 func (h *Holders) Contact(given ticket.Ticket) time.Time {
@@ -71,7 +48,7 @@ func (h *Holders) Contact(given ticket.Ticket) time.Time {
 }
 
 // Applied has a running Follow send a receipt to the issuer, and again whenever the issuer returns.
-func (h *Holders) Applied(given ticket.Ticket, r Receipt) {
+func (h *Holders) Applied(given ticket.Ticket, r followers.Receipt) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if t := h.ring.byScope[newHeldTicket(given, time.Time{}).scope]; t != nil {
@@ -79,6 +56,17 @@ func (h *Holders) Applied(given ticket.Ticket, r Receipt) {
 			h.wakeFollowers()
 		}
 	}
+}
+
+// TakeLeave sends the receipt of Applied for a caller that does not follow on, if the issuer can be reached soon.
+func (h *Holders) TakeLeave(ctx context.Context, given ticket.Ticket) {
+	t := h.validTicket(newHeldTicket(given, time.Time{}).scope)
+	if t == nil || t.issued || t.dag.applied.Load() == nil {
+		return
+	}
+	r := *t.dag.applied.Load()
+	r.Once = true
+	h.confirm(ctx, t, r)
 }
 
 func (h *Holders) sendReceipts(ctx context.Context, t *heldTicket) {
@@ -109,20 +97,26 @@ func (h *Holders) sendReceipt(ctx context.Context, t *heldTicket) error {
 	if err == nil || errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) {
 		return nil
 	}
-	h.withHolder(t.Peer.ID, t.scope, func(x *holder) { x.receipt = Receipt{} })
+	h.withHolder(t.Peer.ID, t.scope, func(x *holder) { x.receipt = followers.Receipt{} })
 	return err
 }
 
 // askToTake sends a receipt to the issuer of a ticket.
-func (h *Holders) askToTake(ctx context.Context, t *heldTicket, r Receipt) error {
+func (h *Holders) askToTake(ctx context.Context, t *heldTicket, r followers.Receipt) error {
 	request := make([]byte, receiptSize)
 	copy(request, binary.BigEndian.AppendUint64(t.scope[:], r.Sequence))
 	copy(request[receiptRootOffset:], r.Cid.Bytes())
+	if r.Partial {
+		request[receiptSize-1] |= receiptPartial
+	}
+	if r.Once {
+		request[receiptSize-1] |= receiptOnce
+	}
 	_, err := h.receipts.Ask(ctx, h.net.Host, t.Peer.ID, receiptProtocolID, request)
 	return err
 }
 
-func (h *Holders) respondReceipt(_ context.Context, s network.Stream, request []byte) []byte {
+func (h *Holders) respondReceipt(ctx context.Context, s network.Stream, request []byte) []byte {
 	scope, from := access.Scope(request), s.Conn().RemotePeer()
 	_, root, err := cid.CidFromBytes(request[receiptRootOffset:])
 	t := h.validTicket(scope)
@@ -130,15 +124,14 @@ func (h *Holders) respondReceipt(_ context.Context, s network.Stream, request []
 		return []byte{0}
 	}
 
-	r := Receipt{root, binary.BigEndian.Uint64(request[len(scope):])}
-	holds := !t.Proof // such a ticket has no other proof than its scope
-	h.withHolder(from, scope, func(x *holder) {
-		holds = true
-		if r.Sequence > 0 {
-			x.follows, x.receipt = true, r
-		}
-	})
-	if holds && root == t.content() {
+	flags := request[receiptSize-1]
+	r := followers.Receipt{Cid: root, Sequence: binary.BigEndian.Uint64(request[len(scope):]), Partial: flags&receiptPartial != 0, Once: flags&receiptOnce != 0}
+	proven := h.isProven(from, scope)
+	if proven && t.Live && r.Sequence > 0 {
+		h.o.Followers.Reported(ctx, t.Root, from, r)
+	}
+	holds := proven || !t.Proof // such a ticket has no other proof than its scope
+	if holds && root == t.content() && !r.Partial {
 		h.written.add(root, from)
 	}
 	return []byte{0}

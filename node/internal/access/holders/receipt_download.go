@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/net/netpath"
+	"github.com/p2pnode/p2pnode/node/internal/access/followers"
 )
 
 // The exchange knows which leaves a peer has acknowledged, but the peer may still fail to keep them. Only a receipt says
@@ -29,23 +30,24 @@ const (
 // a root without a received ticket.
 func (h *Holders) ConfirmDownload(ctx context.Context, root cid.Cid) {
 	t := lookup(h, func(r keyring) *heldTicket { return r.withRoot(root) })
-	if t == nil || t.issued || t.ended() != nil {
-		return
+	if t != nil && !t.issued && t.ended() == nil {
+		h.confirm(ctx, t, followers.Receipt{Cid: root})
 	}
+}
+
+// confirm makes one brief attempt to send a receipt.
+func (h *Holders) confirm(ctx context.Context, t *heldTicket, r followers.Receipt) {
 	ctx, cancel := netpath.WithTimeout(ctx, h.net.Host, t.Peer.ID, receiptTime)
 	defer cancel()
 
 	// A proof ends with its connection, and a download from the cache or from other receivers has needed none.
-	proven := false
-	h.withHolder(t.Peer.ID, t.scope, func(*holder) { proven = true })
-	if !proven {
+	if !h.isProven(t.Peer.ID, t.scope) {
 		h.greet(ctx, t.Peer, t)
-		h.withHolder(t.Peer.ID, t.scope, func(*holder) { proven = true })
 	}
-	if t.Proof && !proven { // the peer must not learn the CID
+	if t.Proof && !h.isProven(t.Peer.ID, t.scope) { // the peer must not learn the CID
 		return
 	}
-	if err := h.askToTake(ctx, t, Receipt{Cid: root}); err != nil {
+	if err := h.askToTake(ctx, t, r); err != nil {
 		h.o.Logger.Debug("cannot send a receipt", "peer", t.Peer.ID, "err", err)
 	}
 }

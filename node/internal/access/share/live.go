@@ -32,6 +32,8 @@ type Live struct {
 	Replaced []Replaced `json:"replaced,omitempty"`
 	// Exclusions is the publisher's record of the paths that no version may have. Shares of release 0.3 have none.
 	Exclusions string `json:"exclusions,omitempty"`
+	Series     string `json:"series,omitempty"` // a label that stays when the ID changes
+	Copies     int    `json:"copies,omitempty"` // that the publisher wants; 0 if it has not said
 }
 
 // IsLive reports whether the share has versions.
@@ -87,9 +89,11 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 
 	// The share keeps its CID across versions, and the new root goes into its head.
 	x.Cid, x.InPlace = old.Cid, x.InPlace || old.InPlace // it may have taken over leaves
+	series := cmp.Or(old.Live.Series, x.Live.Series)
 	if x.Live, err = old.Live.next(root); err != nil {
 		return Share{}, err
 	}
+	x.Live.Series = series
 	if isNew {
 		return s.Issue(ctx, x, t)
 	}
@@ -112,6 +116,18 @@ func (s *Set) SetExclusions(ctx context.Context, id, text string) error {
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
 	return s.editLive(ctx, id, func(l *Live) { l.Exclusions = text })
+}
+
+// WantCopies records how many copies the live share with an ID should have.
+func (s *Set) WantCopies(ctx context.Context, id string, count int) error {
+	s.publishing.Lock()
+	defer s.publishing.Unlock()
+	return s.editLive(ctx, id, func(l *Live) { l.Copies = count })
+}
+
+// ListLive returns the live shares that have a valid ticket, in no order.
+func (s *Set) ListLive() []Share {
+	return slices.DeleteFunc(s.liveShares(), func(x Share) bool { return len(s.withValidTickets(x).Tickets) == 0 })
 }
 
 // Move gives the live share with an ID another, which no share may have.

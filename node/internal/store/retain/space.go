@@ -53,6 +53,17 @@ func (k *Collector) CheckRoom(ctx context.Context, size int64, samples []cid.Cid
 	return fmt.Errorf("%w: %d bytes and a reserve are needed, and %d are free", disk.ErrFull, size, st.FreeBytes+spare)
 }
 
+// Room returns the bytes that are free or that eviction could free, with the store's reserve. It needs a Disk.
+func (k *Collector) Room(ctx context.Context) int64 {
+	spare, _ := k.Evictable(ctx) // eviction fails in the same cases
+	st := k.disk.Stats()
+	free := st.FreeBytes
+	if left := st.SizeMax - st.TakenBytes; st.SizeMax > 0 && (free < 0 || left < free) {
+		free = left
+	}
+	return max(0, free+spare+st.DeadBytes)
+}
+
 // Evictable returns the bytes of the blocks that eviction may remove. It follows all roots, and holds
 // up no writer or collection, so the sum is an estimate. It needs a Disk.
 func (k *Collector) Evictable(ctx context.Context) (int64, error) {

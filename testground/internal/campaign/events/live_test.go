@@ -19,7 +19,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
-	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
@@ -64,8 +63,8 @@ func sendReceipt(w *world) func() request {
 	prepare := followHead(w)
 	var share node.Share
 	confirmed := func() bool {
-		list := adapter.Of(w.server.Node).Followers(share.Cid)
-		return len(list) == 1 && list[0].Cid == share.Version
+		copies, _ := w.server.Copies(w.ctx, share.Live) // without them it is not confirmed
+		return copies.Have == 1 && copies.Version == share.Version
 	}
 	return func() request {
 		follow := prepare()

@@ -26,7 +26,7 @@ func (a *Env) Serve(ctx context.Context, f func(context.Context, *Backend) error
 	})
 }
 
-// ServeUntil is Serve, but without a daemon it ends when wait returns.
+// ServeUntil is Serve, but without a daemon it ends when wait returns, or with a nil wait after f.
 func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Backend) error) error {
 	dir, err := a.Repo()
 	if err != nil {
@@ -64,7 +64,9 @@ func (a *Env) ServeUntil(ctx context.Context, f, wait func(context.Context, *Bac
 
 	b := &Backend{Client: d.Client(), Online: true}
 	err = f(ctx, b)
-	if err == nil {
+	if err == nil && wait == nil {
+		err = a.End()
+	} else if err == nil {
 		if ctx.Err() == nil {
 			a.Note("serving until Ctrl-C")
 		}

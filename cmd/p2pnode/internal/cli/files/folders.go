@@ -161,15 +161,11 @@ func folderLines(r folders.Report) []string {
 	add("kept", r.Kept)
 	add("polling", r.Polling)
 	add("exec", r.Exec)
+	if r.CopiesWanted > 0 {
+		add("copies", describeCopies(r.Copies, r.CopiesWanted))
+	}
 	for _, f := range r.Followers {
-		switch {
-		case f.Current:
-			add("follower", f.Peer+" has this version")
-		case f.Version == "":
-			add("follower", f.Peer+" has reported no version")
-		default:
-			add("follower", f.Peer+" is behind, at "+f.Version)
-		}
+		add("follower", describeFollower(f))
 	}
 	return lines
 }

@@ -32,7 +32,8 @@ func pinAddCommand(a *app) *cobra.Command {
 			"and fails at a link to private content unless a peer sends those bytes in public.\n" +
 			"--with-private publishes in both cases.\n\n" +
 			"With --follow, REF is /ipns/NAME or a live ticket, and the daemon moves the pin to each new\n" +
-			"version. The content of a ticket stays private.",
+			"version. The content of a ticket stays private. A version that does not fit is not fetched:\n" +
+			"the pin waits for room, and \"p2pnode pin ls\" shows it as behind.",
 		Args:        cobra.MinimumNArgs(1),
 		Annotations: env.Writes(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
@@ -106,6 +107,9 @@ func (a *app) pin(do func(progress func(control.Progress)) (control.Pin, error))
 
 // listPin is PrintPin, followed by the place of an in-place pin, by "direct" or "private", or by the name that it follows.
 func (a *app) listPin(ctx context.Context, b *env.Backend, p control.Pin) error {
+	if !p.Behind.IsZero() && !a.Quiet {
+		return a.Item(p, p.Cid, p.Name, "follows "+p.Follows, env.DescribeLag(p))
+	}
 	if p.Follows != "" && !a.Quiet {
 		return a.Item(p, p.Cid, p.Name, "follows "+p.Follows)
 	}

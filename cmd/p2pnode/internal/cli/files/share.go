@@ -18,6 +18,7 @@ type shareOptions struct {
 	contentFlags
 	route   env.RouteFlags
 	web     webFlags
+	copies  copyFlags
 	name    string
 	bundle  bool
 	inPlace bool
@@ -42,7 +43,8 @@ func shareCommand(a *app) *cobra.Command {
 			"A share is a snapshot: the repo takes a copy. With --in-place it takes none, and serves the files\n" +
 			"from where they are. A file that is then changed or moved is no longer served.\n\n" +
 			"With --live the command publishes each change of a folder until Ctrl-C, under a ticket that stays\n" +
-			"the same in every run, as do its exclusions. Receivers run \"p2pnode follow TICKET DIR\".",
+			"the same in every run, as do its exclusions. Receivers run \"p2pnode follow TICKET DIR\". The\n" +
+			"ticket belongs to the folder's path, and with --name moves to any folder shared under that name.",
 		Args:        cobra.MinimumNArgs(1),
 		Annotations: env.Serves(),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -52,6 +54,10 @@ func shareCommand(a *app) *cobra.Command {
 			if o.bundle { // a plain share of ordinary files keeps the CID that add gives; a bundle has none to keep
 				o.mode = o.mode || !cmd.Flags().Changed("preserve-mode")
 				o.mtime = o.mtime || !cmd.Flags().Changed("preserve-mtime")
+			}
+			o.copies.given = cmd.Flags().Changed("wait-copies")
+			if err := o.copies.check(o); err != nil {
+				return err
 			}
 			o.Internet = o.route.Internet
 			if o.live || o.once || o.remember || o.allowDeletes || o.resetExcludes {
@@ -64,9 +70,11 @@ func shareCommand(a *app) *cobra.Command {
 	f.Var((*env.DurationFlag)(&o.Expires), "expires", "ticket lifetime, such as 12h, 7d or 2w (default: no expiry)")
 	f.BoolVar(&o.bundle, "bundle", false, "issue one ticket for a folder of all PATHs; --preserve-mode and --preserve-mtime then default to true")
 	f.BoolVar(&o.Public, "public", false, "advertise the CID and serve it to any peer, as add does")
-	f.StringVar(&o.name, "name", "", "name shown to receivers (default: the last component of PATH)")
+	f.StringVar(&o.name, "name", "", "name shown to receivers; with --live it keeps the ticket across folders (default: the last component of PATH)")
 	f.BoolVar(&o.live, "live", false, "publish each change of a folder under one ticket")
 	f.BoolVar(&o.once, "once", false, "with --live: publish one version, and do not watch the folder")
+	f.IntVar(&o.copies.count, "wait-copies", 0, "with --live --once: exit when `N` followers have the version on disk, and want that many from now on")
+	f.Var((*env.DurationFlag)(&o.copies.timeout), "timeout", "with --wait-copies: fail after this time, such as 30m (default: no limit)")
 	f.BoolVar(&o.remember, "remember", false, "with --live: publish one version, record the folder for p2pnode folders run, and exit")
 	f.BoolVar(&o.allowDeletes, "allow-deletes", false, "with --live: let the next version delete over half of the files, also in a running share")
 	f.BoolVar(&o.resetExcludes, "reset-excludes", false, "with --live: drop the exclusions of earlier runs, and apply only those of this one")

@@ -28,10 +28,18 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 	defer standIn.Close()
 	options.Reconnect = a.withRoutes(standIn.Reconnect, o.route)
 
-	stale := false
-	err = a.Serve(ctx, func(ctx context.Context, b *env.Backend) error {
+	// Without a daemon, a run that waits for copies serves only until it has them.
+	serve := a.Serve
+	if o.copies.count > 0 {
+		serve = func(ctx context.Context, f func(context.Context, *env.Backend) error) error {
+			return a.ServeUntil(ctx, f, nil)
+		}
+	}
+
+	var first live.Published
+	err = serve(ctx, func(ctx context.Context, b *env.Backend) error {
 		err := a.publishFirst(ctx, b, options, o, func(p *live.Publisher, v live.Published) error {
-			stale = v.Stale > 0
+			first = v
 			if err := a.printLiveTicket(ctx, b, v, o); err != nil || o.once {
 				return err
 			}
@@ -41,14 +49,18 @@ func (a *app) shareLive(ctx context.Context, args []string, o shareOptions) erro
 			return a.publishChanges(ctx, p)
 		})
 
+		if err == nil && o.copies.given {
+			return a.waitCopies(ctx, b, options.Add.Share.Live, first.Cid, o.copies)
+		}
+
 		// Another process publishes this folder, so --allow-deletes is meant for that one.
-		if errors.Is(err, live.ErrRunning) && o.allowDeletes {
+		if errors.Is(err, live.ErrRunning) && o.allowDeletes && !o.copies.given {
 			options.Client = b.Client
 			return a.release(ctx, options)
 		}
 		return err
 	})
-	if err == nil && stale && o.once {
+	if err == nil && first.Stale > 0 && o.once {
 		return env.ErrLeftOut
 	}
 	return err
@@ -61,6 +73,12 @@ func (a *app) publishFirst(ctx context.Context, b *env.Backend, options live.Pub
 	}
 	if _, err := o.web.link(ctx, b, ""); err != nil {
 		return err
+	}
+
+	if options.Add.Share.Series != "" {
+		if err := a.continueSeries(ctx, b, options); err != nil {
+			return err
+		}
 	}
 
 	m := a.StartMeter("add " + options.Add.Name)
@@ -152,6 +170,7 @@ func (a *app) publishOptions(args []string, o shareOptions) (p live.PublishOptio
 		return p, err
 	}
 
+	o.Series = o.name
 	p.Repo, err = a.Made()
 	p.Add = control.AddOptions{Name: cmp.Or(o.name, shareName(args[0])), Share: &o.ShareOptions, InPlace: o.inPlace}
 	p.Watch = scan.Watch{Source: source, AllowDeletes: o.allowDeletes, Options: scan.Options{Private: scan.OpenPrivate(p.Repo), Mode: o.mode, Mtime: o.mtime}}

@@ -22,8 +22,9 @@ func sharesCommand(a *app) *cobra.Command {
 		Short: "List shares, their tickets, web links and downloaders",
 		Long: "List shares. Each share is followed by its tickets, if it has several, its web links and its\n" +
 			"downloaders. A share marked legacy or public is served to any peer that knows its CID. A live\n" +
-			"share is listed by its key, followed by the CID of its newest version. The tickets of a share\n" +
-			"marked paused were restored, and work only after \"p2pnode shares resume\".",
+			"share is listed by its key, followed by the CID of its newest version, and its known followers.\n" +
+			"The tickets of a share marked paused were restored, and work only after\n" +
+			"\"p2pnode shares resume\".",
 		Args:        cobra.NoArgs,
 		Annotations: env.Reads(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, _ []string) error {
@@ -45,7 +46,8 @@ func sharesCommand(a *app) *cobra.Command {
 			return err
 		}),
 	}
-	return env.Group("shares", "List shares, and withdraw or resume tickets", ls, sharesRmCommand(a), sharesResumeCommand(a))
+	return env.Group("shares", "List shares, withdraw or resume tickets, and look after live shares", ls, sharesRmCommand(a), sharesResumeCommand(a),
+		sharesVersionsCommand(a), sharesRevertCommand(a), sharesForgetCommand(a))
 }
 
 func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, links []control.Link) error {
@@ -53,11 +55,16 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, l
 	if err != nil {
 		return err
 	}
+	var copies control.Copies
+	if s.Live != "" {
+		copies, _ = b.Copies(ctx, s.Live) // the share may have ended or moved meanwhile
+	}
 	item := struct {
 		control.Share
-		Files *node.InPlaceFiles `json:"files,omitempty"`
-		Links []control.Link     `json:"links,omitempty"`
-	}{s, files, links}
+		Files  *node.InPlaceFiles `json:"files,omitempty"`
+		Links  []control.Link     `json:"links,omitempty"`
+		Copies control.Copies     `json:"copies,omitzero"`
+	}{s, files, links, copies}
 
 	fields := slices.Concat([]string{s.Cid, s.Name}, terms(s.Expires, s.Public, s.Legacy, s.Paused), placeField(files))
 	if len(links) > 0 {
@@ -70,7 +77,7 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, l
 		return err
 	}
 
-	// Indented lines follow: the tickets if there are several, the web links, and the downloaders.
+	// Indented lines follow: the tickets if there are several, the web links, the followers, and other downloaders.
 	var lines [][]string
 	for _, t := range s.Tickets {
 		if len(s.Tickets) > 1 {
@@ -80,7 +87,16 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, l
 	for _, l := range links {
 		lines = append(lines, linkLines(l)...)
 	}
+	if copies.Wanted > 0 {
+		lines = append(lines, []string{" ", "copies", describeCopies(copies.Have, copies.Wanted)})
+	}
+	for _, f := range copies.Followers {
+		lines = append(lines, []string{" ", "follower", describeFollower(f)})
+	}
 	for _, r := range s.Receivers {
+		if r.Done() && slices.ContainsFunc(copies.Followers, func(f control.Follower) bool { return f.Peer == r.Peer }) {
+			continue
+		}
 		fields := []string{" ", r.Peer, fmt.Sprintf("%d %%", r.Percent())}
 		if r.WebHost {
 			fields = append(fields, "web host")

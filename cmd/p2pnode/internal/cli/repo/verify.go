@@ -1,6 +1,7 @@
 package repo
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -43,6 +44,9 @@ func (a *app) verify(ctx context.Context, b *env.Backend) error {
 	if err != nil {
 		return err
 	}
+	if r.PinsBehind > 0 {
+		a.warnOfPinsBehind(ctx, b)
+	}
 	if r.BadFiles > 0 && r.Corrupt == r.Repaired {
 		return &control.Error{Code: control.CodeCorrupt,
 			Message: fmt.Sprintf("verify repo: %s changed, moved or unreadable, %s missing", env.Count(r.BadFiles, "in-place file"), env.Count(r.Missing, "block")),
@@ -54,6 +58,14 @@ func (a *app) verify(ctx context.Context, b *env.Backend) error {
 			Hint:    "damaged blocks are quarantined; to fetch a pin's missing blocks, with the daemon running: p2pnode pin add CID"}
 	}
 	return a.Result(r, func() error { return a.printFlat(r) })
+}
+
+func (a *app) warnOfPinsBehind(ctx context.Context, b *env.Backend) {
+	for p, err := range b.Pins(ctx) {
+		if err == nil && !p.Behind.IsZero() { // the result counts them in any case
+			a.Warn("the pin %s, which follows %s, is %s", cmp.Or(p.Name, p.Cid), p.Follows, env.DescribeLag(p))
+		}
+	}
 }
 
 func (a *app) printProblem(p node.VerifyProblem) error {

@@ -21,7 +21,8 @@ func families() []family {
 func ofNode() []family {
 	return []family{
 		{"peers", "Connected peers.", gauge, "", one(func(s node.Stats) int { return s.Peers })},
-		{"pins", "Pinned roots.", gauge, "", one(func(s node.Stats) int { return s.Pins })},
+		{"pins", "Pinned roots, including those of following pins.", gauge, "", one(func(s node.Stats) int { return s.Pins })},
+		{"following_pins", "Pins that follow a live ticket or a name.", gauge, "", one(func(s node.Stats) int { return s.FollowingPins })},
 		{"web_sent_bytes_total", "Bytes that web links have sent to browsers.", counter, "", one(func(s node.Stats) int64 { return s.WebSentBytes })},
 		{"peer_faults_total", "Faults that lowered a peer score.", counter, "", one(func(s node.Stats) uint64 { return s.Standing.Faults })},
 		{"peer_bans_total", "Peers banned for a low peer score.", counter, "", one(func(s node.Stats) uint64 { return s.Standing.Bans })},

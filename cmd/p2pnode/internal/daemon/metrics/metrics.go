@@ -84,7 +84,7 @@ func condition(name, help string, holds func() bool) prometheus.Collector {
 
 // Server serves /metrics, /healthz and /readyz of a node.
 func (m *Metrics) Server(n *node.Node) *http.Server {
-	m.registry.MustRegister(counters{n},
+	m.registry.MustRegister(counters{n}, versions{n},
 		condition("p2pnode_ready", "1 while /readyz returns 200.", func() bool { return n.Ready() == nil }),
 		condition("p2pnode_store_writable", "0 while the repo is full or read-only.", func() bool {
 			err := n.Ready() // it reports the repo first
