@@ -23,6 +23,17 @@ func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.
 		return extract.Result{}, err
 	}
 
+	// A half-made version has no manifest, so it must go while the work folder still has its files.
+	var pruned extract.Result
+	m.prune(lingeringMax, &pruned)
+	done, err := m.update(ctx, sequence, open)
+	done.Moved = append(pruned.Moved, done.Moved...)
+	m.prune(lingeringMax, &done)
+	m.trim(&done)
+	return done, err
+}
+
+func (m *Mirror) update(ctx context.Context, sequence uint64, open func(assemble.Options) (assemble.Node, error)) (extract.Result, error) {
 	m.doubt(".")
 	for _, d := range extract.StagesIn(m.state) { // the index lacks the changes of an interrupted attempt
 		for at := range extract.StagedPaths(d.Stage) {
@@ -44,17 +55,20 @@ func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.
 	}
 
 	o := extract.Options{Flags: m.o.Flags, Record: extract.Record{Ref: StateName}, Fault: m.o.Fault}
-	base := extract.Base{Index: known, StageDir: m.state, Shelve: m.shelve}
+	base := extract.Base{Index: known, StageDir: m.state, Shelve: m.displace}
 	base.Select = func(tree []assemble.Entry, notes *extract.Result) []assemble.Entry {
 		return m.narrow(tree, known, notes)
 	}
 	done, err := extract.Revise(m.dir, node, first, o, base, func(r extract.Revision) error {
 		return m.revise(ctx, r, first.Cid, sequence)
 	})
+	if err == nil && m.depot != nil && m.hasWritten(first.Cid) {
+		done.Out = m.depot.link
+		err = m.publish(ctx, first.Cid)
+	}
 	if err != nil {
 		m.doubt(".")
 	}
-	m.trim(&done)
 	return done, err
 }
 
@@ -77,6 +91,12 @@ func (m *Mirror) revise(ctx context.Context, r extract.Revision, root cid.Cid, s
 	steps, err := r.Receive(ctx)
 	if err != nil {
 		return err
+	}
+
+	if m.depot != nil {
+		if err := m.unshare(steps); err != nil {
+			return err
+		}
 	}
 
 	dropped := m.listDropped(steps, r.StagedPaths())
@@ -106,10 +126,8 @@ func (m *Mirror) revise(ctx context.Context, r extract.Revision, root cid.Cid, s
 		}
 	}
 
-	if m.o.Fault != nil {
-		if err := m.o.Fault(); err != nil {
-			return err
-		}
+	if err := m.fault(); err != nil {
+		return err
 	}
 	return m.save()
 }

@@ -4,13 +4,14 @@
 // A mirror's state lies in one folder (state.go). Its index lists the entries that it has written, so that an update
 // skips the unchanged ones, and a scan finds the user's edits (scan.go). A replaced or deleted file moves to a shelf
 // (shelf.go): to the trash, which has a limit (trash.go), or to the kept files if the user has edited it. The shelves
-// lie out of a web server's reach (shelf_place.go).
+// lie out of a web server's reach (shelf_place.go). An atomic mirror shows its readers only whole versions (atomic.go).
 //
 // Invariant: a mirror destroys only bytes whose checksum it has recorded as those of a version.
 package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/gob"
 	"errors"
 	"fmt"
@@ -45,6 +46,8 @@ type Options struct {
 	// Wants, unless nil, selects entries by their path in the tree. The others are neither written nor deleted.
 	Wants    func(path string, dir bool) bool
 	NoDelete bool
+	// Atomic makes the mirror's path a link, which turns from one complete version to the next. It excludes State.
+	Atomic bool
 	// State is a folder outside the mirror that takes the place of StateName; or "".
 	State string
 	// TrashMax limits the trash in bytes. Default: its part of a tenth of the volume.
@@ -63,6 +66,7 @@ type Options struct {
 // neighbour in MakeRoom.
 type Mirror struct {
 	o       Options
+	depot   *depot // nil unless the mirror is atomic; dir is then its work folder
 	dir     string
 	folder  fs.FileInfo // of dir, when it was opened
 	state   string
@@ -81,12 +85,23 @@ type index struct {
 	Folder        string // the mirror's path, if the state lies outside it
 	Beside        string // the mirror's path in the last run, beside which its shelves may lie
 	Sequence      uint64
+	Snapshot      string                      // the newest version in the depot, to which the link has turned
 	Entries       map[string]*extract.Indexed // by path on disk; the root is "."
 }
 
 // Open makes the folder if needed, and locks it until Close. A link at dir is followed once.
 func Open(dir string, o Options) (_ *Mirror, err error) {
-	m := &Mirror{o: o}
+	var d *depot
+	if o.Atomic {
+		if d, err = openDepot(dir); err != nil {
+			return nil, err
+		}
+		dir, o.State, o.Moved = d.path(workName), d.path(StateName), true
+	} else if isAtomic(dir) {
+		return nil, fmt.Errorf("follow into %s: %w", dir, ErrAtomic)
+	}
+
+	m := &Mirror{o: o, depot: d}
 	if err := m.makeState(dir); err != nil {
 		return nil, err
 	}
@@ -142,8 +157,13 @@ func (m *Mirror) Close() error { return m.lock.Close() }
 // State returns the path of a name in the mirror's own folder.
 func (m *Mirror) State(name string) string { return filepath.Join(m.state, name) }
 
-// Dir returns the mirror's path, without links.
-func (m *Mirror) Dir() string { return m.dir }
+// Dir returns the folder that the mirror's readers see, without links. That of an atomic mirror changes with each version.
+func (m *Mirror) Dir() string {
+	if m.depot == nil {
+		return m.dir
+	}
+	return m.depot.path(cmp.Or(m.depot.shown(), workName))
+}
 
 // Len returns the number of files and folders that the mirror has written.
 func (m *Mirror) Len() int { return len(m.index.Entries) }
@@ -152,7 +172,19 @@ func (m *Mirror) Len() int { return len(m.index.Entries) }
 func (m *Mirror) Sequence() uint64 { return m.index.Sequence }
 
 // Holds reports whether the folder had all of a version at the last Scan or Apply.
-func (m *Mirror) Holds(root cid.Cid) bool { return m.index.Entries["."].Cid == root.KeyString() }
+func (m *Mirror) Holds(root cid.Cid) bool {
+	return m.hasWritten(root) && (m.depot == nil || m.hasSnapshot(root))
+}
+
+func (m *Mirror) hasWritten(root cid.Cid) bool { return m.index.Entries["."].Cid == root.KeyString() }
+
+// fault calls Options.Fault, if there is one.
+func (m *Mirror) fault() error {
+	if m.o.Fault == nil {
+		return nil
+	}
+	return m.o.Fault()
+}
 
 func (m *Mirror) save() error {
 	var text bytes.Buffer

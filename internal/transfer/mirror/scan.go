@@ -38,14 +38,19 @@ func (m *Mirror) Scan(ctx context.Context, scope Scope) (done extract.Result, _ 
 	buf := make([]byte, readSize)
 	whole := true     // no folder was postponed
 	var settled int64 // bytes that later scans need not read
-	for dir, paths := range m.pathsIn(scope) {
-		if scope.Postpones != nil && scope.Postpones(filepath.Join(m.dir, dir)) {
+	top := m.Dir()
+	for dir, paths := range m.pathsIn(top, scope) {
+		if scope.Postpones != nil && scope.Postpones(filepath.Join(top, dir)) {
 			whole = false
 			continue
 		}
 		for _, at := range paths {
-			if ctx.Err() == nil {
-				settled += m.compare(&c, at, buf)
+			if ctx.Err() != nil {
+				break
+			}
+			settled += m.compare(&c, at, buf)
+			if m.depot != nil && !m.snapshotHas(at) {
+				m.doubt(".")
 			}
 		}
 	}
@@ -53,16 +58,17 @@ func (m *Mirror) Scan(ctx context.Context, scope Scope) (done extract.Result, _ 
 	if whole && settled > extract.RereadSizeMax {
 		_ = m.save() // else the next start reads those files again
 	}
+	m.prune(lingeringMax, &done)
 	m.expire(&done)
 	m.trim(&done)
 	return done, context.Cause(ctx)
 }
 
 // pathsIn returns the indexed paths that a scan covers, by their folders.
-func (m *Mirror) pathsIn(scope Scope) map[string][]string {
+func (m *Mirror) pathsIn(top string, scope Scope) map[string][]string {
 	chosen := make(map[string][]string)
 	for at, e := range m.index.Entries {
-		if e.Type == unixfs.TypeDir && (scope.MayDiffer == nil || scope.MayDiffer(filepath.Join(m.dir, at))) {
+		if e.Type == unixfs.TypeDir && (scope.MayDiffer == nil || scope.MayDiffer(filepath.Join(top, at))) {
 			chosen[at] = nil
 		}
 	}

@@ -39,6 +39,9 @@ func SubscriptionIn(state string) (s Subscription, found bool) {
 
 // HasBegun reports whether a mirror with these options has been opened in dir before.
 func (o Options) HasBegun(dir string) bool {
+	if d, err := findDepot(dir); err == nil && d.dir != "" && (o.Atomic || d.shown() != "") {
+		dir = d.dir
+	}
 	s, found := SubscriptionIn(filepath.Join(dir, StateName))
 	if !found && o.State != "" {
 		s, found = SubscriptionIn(o.State)

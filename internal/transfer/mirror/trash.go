@@ -134,10 +134,17 @@ func (m *Mirror) trim(notes *extract.Result) {
 
 // MakeRoom destroys the oldest trash if Apply has failed for lack of space, and reports whether that has freed some.
 // After its own trash it takes that of the idle neighbours on its disk. The trash stays if all of it would not be
-// enough. The kept files always stay.
+// enough. The kept files always stay. An atomic mirror first gives up the versions that only linger.
 func (m *Mirror) MakeRoom(failure error, neighbours ...*Mirror) (done extract.Result, freed bool) {
 	if !errors.Is(failure, disk.ErrFull) && !errno.Is(failure, errno.DiskFull) {
 		return done, false
+	}
+
+	m.shelving.Lock()
+	freed = m.prune(0, &done) // their files go to the trash, which the next call empties
+	m.shelving.Unlock()
+	if freed {
+		return done, true
 	}
 
 	var givers []*Mirror

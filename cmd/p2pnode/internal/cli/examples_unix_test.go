@@ -40,6 +40,9 @@ func exampleSetup(command string) []string {
 		return []string{`TICKET=p2pnode --repo "$REMOTE" share -q --live --once photos`}
 	case "folders pause", "folders resume", "folders rm", "folders move":
 		return []string{`p2pnode share --live --remember photos`}
+	case "folders rollback":
+		const publish, follow = `TICKET=p2pnode --repo "$REMOTE" share -q --live --once photos`, `p2pnode follow --once --atomic TICKET maps`
+		return []string{publish, follow, `echo sea > photos/bay.jpg`, publish, follow}
 	case "shares versions", "shares revert":
 		return []string{`p2pnode share --live --once photos`, `echo sea > photos/bay.jpg`, `p2pnode share --live --once photos`}
 	case "shares rm", "shares resume":

@@ -47,6 +47,7 @@ type Publish struct {
 type Follow struct {
 	Only     []string `json:"only,omitzero"`
 	NoDelete bool     `json:"no_delete,omitzero"`
+	Atomic   bool     `json:"atomic,omitzero"`
 	extract.Flags
 	State    string `json:"state,omitzero"`
 	TrashMax int64  `json:"trash_max,omitzero"` // bytes

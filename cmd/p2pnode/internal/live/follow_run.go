@@ -98,7 +98,11 @@ func (f *Follower) Run(ctx context.Context) error {
 // show puts the result of a sync on the board, and passes a change on to OnState.
 func (f *Follower) show(v node.Version, isNew bool, err error) {
 	kept := f.Kept()
-	f.Board.Update(func(s *Status) { s.Kept = kept })
+	rolledBack := f.Mirror.RolledBack()
+	f.Board.Update(func(s *Status) {
+		isNew = isNew || s.RolledBack != rolledBack
+		s.Kept, s.RolledBack = kept, rolledBack
+	})
 	if err != nil {
 		if f.Board.Fail(err) || isNew {
 			f.OnState(v, describe(err))
@@ -109,7 +113,9 @@ func (f *Follower) show(v node.Version, isNew bool, err error) {
 		isNew = isNew || s.Problem != ""
 		s.State = Unknown
 		s.Problem = ""
-		if v.Source == node.SourcePublisher || v.Source == node.SourceName {
+		if rolledBack != "" {
+			s.State = Held
+		} else if v.Source == node.SourcePublisher || v.Source == node.SourceName {
 			s.State = UpToDate
 		}
 	})

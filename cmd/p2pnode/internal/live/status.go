@@ -22,7 +22,7 @@ type State string
 const (
 	UpToDate State = "up-to-date" // all is published; or the folder has the version that the publisher has just announced
 	Updating State = "updating"
-	Held     State = "held"    // some files keep their previous version
+	Held     State = "held"    // some files keep their previous version; or a follower is rolled back
 	Unknown  State = "unknown" // the publisher does not answer, so there may be a newer version
 	Failing  State = "failing" // see Status.Problem
 	Ended    State = "ended"   // the ticket was withdrawn or has expired
@@ -37,11 +37,12 @@ type Status struct {
 	Sequence uint64    `json:"sequence,omitempty"` // of a follower's version
 	Contact  time.Time `json:"contact,omitzero"`   // when the publisher last named its newest version, or the name resolved
 
-	Held      []string `json:"held,omitempty"` // the first of the publisher's busy and unreadable paths
-	HeldCount int      `json:"held_count,omitempty"`
-	Kept      string   `json:"kept,omitempty"` // the folder with the edits that a follower has moved aside, if it has any
-	Problem   string   `json:"problem,omitempty"`
-	Polling   string   `json:"polling,omitempty"` // why the folder is not watched
+	Held       []string `json:"held,omitempty"` // the first of the publisher's busy and unreadable paths
+	HeldCount  int      `json:"held_count,omitempty"`
+	Kept       string   `json:"kept,omitempty"`        // the folder with the edits that a follower has moved aside, if it has any
+	RolledBack string   `json:"rolled_back,omitempty"` // the earlier version that an atomic follower shows in place of Version
+	Problem    string   `json:"problem,omitempty"`
+	Polling    string   `json:"polling,omitempty"` // why the folder is not watched
 }
 
 // A Board shows the Status of a running folder to other goroutines. The zero Board is ready for use.

@@ -38,7 +38,7 @@ func foldersCommand(a *app) *cobra.Command {
 		each("pause", "Stop publishing or following a folder until it is resumed", a.pauseFolder),
 		each("resume", "Run a paused or restored folder again", a.resumeFolder),
 		each("rm", "Forget a folder; its files and its ticket stay", a.removeFolder),
-		foldersMoveCommand(a))
+		foldersMoveCommand(a), foldersRollbackCommand(a))
 }
 
 type folderChange func(context.Context, folders.List, folders.Folder) error
@@ -138,6 +138,9 @@ func folderLines(r folders.Report) []string {
 	if !r.Contact.IsZero() {
 		contact = r.Contact.Local().Format(time.DateTime)
 	}
+	if r.State == live.Held && r.RolledBack != "" {
+		state += ": rolled back"
+	}
 	if r.State == live.Unknown {
 		state += ": " + describeSilence(r.Contact)
 	}
@@ -151,6 +154,7 @@ func folderLines(r folders.Report) []string {
 
 	add("problem", r.Problem)
 	add("version", r.Version)
+	add("shows", r.RolledBack)
 	add("contact", contact)
 	for _, at := range r.Held[:min(len(r.Held), env.NamesShown)] {
 		add("held", at)

@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/folders"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/live"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 )
 
 func foldersMoveCommand(a *app) *cobra.Command {
@@ -108,6 +109,12 @@ func (a *app) movePublished(ctx context.Context, repo string, f folders.Folder, 
 	})
 }
 
+// isLinkOfAtomic reports whether the user has renamed the link of an atomic folder, which leads into the folder's own versions.
+func isLinkOfAtomic(f folders.Folder) bool {
+	_, err := os.Readlink(f.Path)
+	return f.Follow.Atomic && err == nil
+}
+
 func (a *app) moveFollowed(ctx context.Context, repo, from string, moved folders.Folder) error {
 	job, err := a.following(moved.Ref, moved.Path, *moved.Follow)
 	if err != nil {
@@ -116,12 +123,16 @@ func (a *app) moveFollowed(ctx context.Context, repo, from string, moved folders
 	if err := checkApart(moved.Path, repo); err != nil {
 		return err
 	}
-	if !job.mirror.Nested && from != moved.Path {
+	if !job.mirror.Nested && from != moved.Path && !isLinkOfAtomic(moved) {
 		if err := a.checkNesting(ctx, moved.Path); err != nil {
 			return err
 		}
 	}
-	if err := arrive(from, moved.Path); err != nil {
+	relocate := arrive
+	if moved.Follow.Atomic {
+		relocate = mirror.MoveAtomic
+	}
+	if err := relocate(from, moved.Path); err != nil {
 		return err
 	}
 	job.mirror.Moved = true

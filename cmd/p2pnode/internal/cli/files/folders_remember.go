@@ -106,6 +106,6 @@ func beginMirror(job following, flags *folders.Follow) error {
 	if err != nil {
 		return err
 	}
-	flags.MountPoint = mount.IsPoint(job.dir)
+	flags.MountPoint = !flags.Atomic && mount.IsPoint(job.dir)
 	return m.Close()
 }

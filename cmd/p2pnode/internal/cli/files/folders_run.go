@@ -159,7 +159,8 @@ func (n *folderNodes) runFollowed(ctx context.Context, f folders.Folder, route e
 	// Never begin a folder anew here: its disk may be unmounted, and the files would then go to the wrong disk.
 	_, missing := os.Stat(f.Path)
 	lacksDisk := f.Follow.MountPoint && f.Follow.State != "" && !mount.IsPoint(f.Path) // a state inside the folder vanishes with the disk
-	if missing != nil || lacksDisk || !job.mirror.HasBegun(f.Path) {
+	isGone := missing != nil && !f.Follow.Atomic                                       // a link is made with the first version
+	if isGone || lacksDisk || !job.mirror.HasBegun(f.Path) {
 		return fmt.Errorf("%w; to continue elsewhere, or anew at the same path: p2pnode folders move OLD NEW", mirror.ErrGone)
 	}
 	if err := checkApart(f.Path, n.list.Repo); err != nil {

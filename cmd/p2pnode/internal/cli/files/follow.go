@@ -40,14 +40,15 @@ type following struct {
 
 // followState is the JSON form of a follower's state.
 type followState struct {
-	Cid      string `json:"cid"`
-	Sequence uint64 `json:"sequence"`
-	Source   string `json:"source"`
-	Problem  string `json:"problem,omitempty"`
+	Cid        string `json:"cid"`
+	Sequence   uint64 `json:"sequence"`
+	Source     string `json:"source"`
+	Problem    string `json:"problem,omitempty"`
+	RolledBack string `json:"rolled_back,omitempty"` // see live.Status
 }
 
 func stateOf(v node.Version, problem string) followState {
-	return followState{v.Cid.String(), v.Sequence, string(v.Source), problem}
+	return followState{Cid: v.Cid.String(), Sequence: v.Sequence, Source: v.Source, Problem: problem}
 }
 
 func followCommand(a *app) *cobra.Command {
@@ -61,7 +62,9 @@ func followCommand(a *app) *cobra.Command {
 			"Files that you add stay. A file that you edit moves to the kept files, and the published one\n" +
 			"returns. The last replaced or deleted copy of each file stays in the trash for 7 days, unless\n" +
 			"that exceeds --trash-max or an update needs the space. Both lie beside DIR, in a hidden folder\n" +
-			".DIR.p2pnode-SECRET, or under a secret name in DIR/.p2pnode where that is impossible.",
+			".DIR.p2pnode-SECRET, or under a secret name in DIR/.p2pnode where that is impossible.\n\n" +
+			"New files appear first, then changed ones, and deletions come last. With --atomic, DIR is a link\n" +
+			"that turns to each complete version at once, and \"p2pnode folders rollback DIR\" turns it back.",
 		Args:        env.TicketArgs(cobra.ExactArgs(2)),
 		Annotations: env.Serves(),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -77,6 +80,7 @@ func followCommand(a *app) *cobra.Command {
 	f.Var(new(env.DurationFlag(env.BriefWait)), "wait", "with --once, how long a started transfer waits for a lost sender; 0 fails immediately")
 	f.BoolVar(&o.remember, "remember", false, "record the folder and these flags for p2pnode folders run, and exit")
 	f.StringArrayVar(&o.Only, "only", nil, "follow only paths that match a .gitignore-style `pattern`, such as '*.pdf'; repeatable")
+	f.BoolVar(&o.Atomic, "atomic", false, "keep versions side by side, and make DIR a link that turns to each complete one")
 	f.BoolVar(&o.NoDelete, "no-delete", false, "keep the files that the publisher deletes")
 	f.StringVar(&o.State, "state", "", "keep the index, the trash and your kept edits in this `folder` (default: in and beside DIR)")
 	f.Var((*env.SizeFlag)(&o.TrashMax), "trash-max", "limit of the trash, such as 2GB; 0 keeps none (default: the folders of a disk share a tenth of it)")
@@ -91,6 +95,12 @@ func followCommand(a *app) *cobra.Command {
 func withFollowHint(err error) error {
 	if errors.Is(err, mirror.ErrBadState) {
 		return env.Usage("invalid --state: %v", err)
+	}
+	if errors.Is(err, mirror.ErrAtomic) {
+		return &control.Error{Code: control.CodeUsage, Message: err.Error(), Hint: "pass --atomic in every run"}
+	}
+	if errors.Is(err, mirror.ErrNotAtomic) {
+		return &control.Error{Code: control.CodeUsage, Message: err.Error(), Hint: "move it away, or name a new path; inside a mount point, one such as DIR/current"}
 	}
 	if errors.As(err, new(*extract.SpaceError)) || errors.As(err, new(*extract.ConflictError)) || errors.As(err, new(*extract.TargetError)) {
 		return &control.Error{Code: control.Explain(err).Code, Message: err.Error(), Hint: "nothing was changed; fix that, or choose another folder"}
@@ -132,6 +142,10 @@ func (a *app) following(arg, dir string, o folders.Follow) (f following, err err
 		return f, env.Usage("follow into %q: not a folder", dir)
 	}
 
+	if o.Atomic && o.State != "" {
+		return f, env.Usage("--atomic keeps its state outside DIR, so it does not go with --state")
+	}
+
 	// A change of the basis makes the mirror compare every file again, and the hook run again.
 	f.dir = dir
 	f.hook = live.Hook{Command: o.Exec, WorkDir: o.WorkDir, Basis: fmt.Sprintf("%q", o.Only), Output: a.Stderr}
@@ -140,6 +154,7 @@ func (a *app) following(arg, dir string, o folders.Follow) (f following, err err
 		Source:     path.Clean(f.ref),
 		Basis:      f.hook.Basis,
 		NoDelete:   o.NoDelete,
+		Atomic:     o.Atomic,
 		State:      o.State,
 		TrashMax:   o.TrashMax,
 		TrashNotes: download.TrashNotes(),
@@ -220,7 +235,11 @@ func (a *app) openFollower(f following, n *node.Node, board *live.Board) (*live.
 		Board:    board,
 		Note:     about(f.dir, a.Note),
 		OnUpdate: func(v node.Version, done extract.Result, whole bool) { a.printUpdate(f, v, done, whole) },
-		OnState:  func(v node.Version, problem string) { a.printState(f, v, problem, board.Read().Contact) },
+		OnState: func(v node.Version, problem string) {
+			state := stateOf(v, problem)
+			state.RolledBack = m.RolledBack()
+			a.printState(f, state, board.Read().Contact)
+		},
 	}
 	if kept := follower.Kept(); kept != "" {
 		a.Note("earlier edits of yours are in %s", kept)
@@ -274,7 +293,9 @@ func (a *app) runFollower(ctx context.Context, dir string, once bool, f *live.Fo
 	}
 	f.OnState(v, "")
 	f.Node.Part(ctx, v.Cid, func() { a.Note("seeding to other followers for a short time; press Ctrl-C to stop") })
-	if err := a.Result(stateOf(v, ""), func() error { return nil }); err != nil || !partial {
+	state := stateOf(v, "")
+	state.RolledBack = f.Mirror.RolledBack()
+	if err := a.Result(state, func() error { return nil }); err != nil || !partial {
 		return err
 	}
 	return env.ErrLeftOut
@@ -313,17 +334,19 @@ func pathFrom(dir, rel string) string {
 }
 
 // printState prints the status line.
-func (a *app) printState(f following, v node.Version, problem string, contact time.Time) {
+func (a *app) printState(f following, v followState, contact time.Time) {
 	if a.JSON {
 		_ = a.Emit("progress", struct { // see printUpdate
 			followState
 			Contact time.Time `json:"contact,omitzero"`
 			Folder  string    `json:"folder"`
-		}{stateOf(v, problem), contact, f.hook.Dir})
+		}{v, contact, f.hook.Dir})
 	}
 	switch {
-	case problem != "":
-		a.Warn("%s: will try again: %s", f.dir, problem)
+	case v.Problem != "":
+		a.Warn("%s: will try again: %s", f.dir, v.Problem)
+	case v.RolledBack != "":
+		a.Note("%s: rolled back to %s, until a version replaces %s", f.dir, v.RolledBack, v.Cid)
 	case v.Source == node.SourceNone:
 		a.Note("%s: at %s; no source is reachable, and %s", f.dir, v.Cid, describeSilence(contact))
 	case v.Source == node.SourceFollowers:
