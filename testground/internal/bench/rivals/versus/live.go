@@ -32,6 +32,8 @@ type group struct {
 	syncer
 	v     *versus
 	sites []*site
+	// startsEmpty: the followers fetch the tree. A copy of their own would be private, and so be matched only coarsely.
+	startsEmpty bool
 }
 
 // spread is the cost of one change.
@@ -57,8 +59,10 @@ func (g *group) record(what, unit string, target score.Goal, value float64) {
 	g.v.logf("  %s, %s: %.2f %s", g.name, what, value, unit)
 }
 
-// eachSyncer runs f for each installed syncer, on hosts that begin with equal copies of tree. "" is Go's src.
+// eachSyncer runs f for each installed syncer, on hosts that begin with equal copies of tree. "" is Go's src,
+// which a single follower fetches instead.
 func (v *versus) eachSyncer(ctx context.Context, syncers []syncer, tree string, hosts int, f func(*group) error) error {
+	startsEmpty := tree == "" && hosts == 2
 	if tree == "" {
 		root, err := process.Run(ctx, process.Command{Path: "go", Args: []string{"env", "GOROOT"}})
 		if err != nil {
@@ -71,7 +75,7 @@ func (v *versus) eachSyncer(ctx context.Context, syncers []syncer, tree string, 
 			v.table.note("A column of the live folders is missing: %s is not installed.", s.name)
 			continue
 		}
-		err := (&group{syncer: s, v: v}).run(ctx, tree, hosts, f)
+		err := (&group{syncer: s, v: v, startsEmpty: startsEmpty}).run(ctx, tree, hosts, f)
 		if _, none := errors.AsType[*netns.UnavailableError](err); none {
 			v.table.note("Rows of the live folders are missing: %v.", err)
 			return nil
@@ -96,7 +100,11 @@ func (g *group) run(ctx context.Context, tree string, hosts int, f func(*group) 
 			return err
 		}
 		defer s.remove()
-		if _, err := process.Run(ctx, s.command("cp", "-rL", "--preserve=timestamps", "--no-preserve=mode", tree, "folder")); err != nil {
+		fill := s.command("cp", "-rL", "--preserve=timestamps", "--no-preserve=mode", tree, "folder")
+		if g.startsEmpty && len(g.sites) > 0 {
+			fill = s.command("mkdir", "folder")
+		}
+		if _, err := process.Run(ctx, fill); err != nil {
 			return err
 		}
 		h.SetLine(fabric.Line{Up: crowdDown, Down: crowdDown})
