@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/control/internal/fdpass"
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
@@ -54,6 +56,9 @@ func (c *Client) assemble(ctx context.Context, r Ref, id string, o assemble.Opti
 	setFlag(q, "update", o.Update)
 	setFlag(q, "sparing", o.Sparing)
 	setFlag(q, "eager", o.Eager)
+	if o.Sender != "" {
+		q.Set("sender", o.Sender.String())
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -179,9 +184,13 @@ func (j *remoteJob) Plan(ctx context.Context) (assemble.Round, error) {
 	return result.Round, nil
 }
 
-func (j *remoteJob) Suggest(ctx context.Context, nodes [][]byte) error {
+func (j *remoteJob) Suggest(ctx context.Context, nodes [][]byte, root cid.Cid) error {
 	list, _ := json.Marshal(nodes) // bytes cannot fail
-	_, _, err := j.step(ctx, "suggest", url.Values{"nodes": {string(list)}})
+	form := url.Values{"nodes": {string(list)}}
+	if root.Defined() {
+		form.Set("root", root.String())
+	}
+	_, _, err := j.step(ctx, "suggest", form)
 	return err
 }
 
@@ -227,7 +236,7 @@ type assembly struct {
 // assemble keeps a job open until its client hangs up. A timeout is left for a step to report, which knows what it
 // was waiting for.
 func (s *server) assemble(ctx context.Context, r *request) (any, error) {
-	ref, o := r.path(), assemble.Options{Update: r.flag("update"), Sparing: r.flag("sparing"), Eager: r.flag("eager")}
+	ref, o := r.path(), assemble.Options{Update: r.flag("update"), Sparing: r.flag("sparing"), Eager: r.flag("eager"), Sender: r.sender()}
 	loan, err := s.borrow(r.params)
 	if err != nil {
 		return nil, err
@@ -302,7 +311,8 @@ func (s *server) assembleStep(ctx context.Context, r *request) (any, error) {
 			r.refuse("nodes", errors.New("not a list of blocks in base64"))
 			return nil, r.err
 		}
-		err = a.job.Suggest(ctx, nodes)
+		root, _ := cid.Decode(r.text("root")) // without one, changed nodes travel whole
+		err = a.job.Suggest(ctx, nodes, root)
 	case "tree":
 		entries, err = a.job.Tree(ctx)
 	case "fetch":

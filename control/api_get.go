@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -13,6 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/transfer/archive"
 	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/node"
@@ -23,6 +27,8 @@ import (
 type Ref struct {
 	Ref     string        // CID, /ipfs/CID/path or ipfs://CID/path
 	Timeout time.Duration // 0: until the search ends
+	// Sender, a peer's ID or "anyone", makes Get mark the files with private blocks that have not come from that sender.
+	Sender string
 }
 
 func (r Ref) query() url.Values {
@@ -99,6 +105,9 @@ func (c *Client) Cat(ctx context.Context, r Ref, offset, length int64, id string
 func (c *Client) Get(ctx context.Context, r Ref, id string) (*Tree, error) {
 	q := r.query()
 	q.Set("id", id)
+	if r.Sender != "" {
+		q.Set("sender", r.Sender)
+	}
 	d, err := c.data(ctx, "get", q)
 	if err != nil {
 		return nil, err
@@ -115,7 +124,7 @@ func (c *Client) List(ctx context.Context, r Ref) iter.Seq2[Item, error] {
 // the root, which is "."; a file that is the root has the last name of its reference, since no
 // program could extract it as ".".
 func (s *server) get(ctx context.Context, r *request, w *dataWriter) error {
-	ref, usual := r.path(), r.flag("usual-modes")
+	ref, usual, sender, marks := r.path(), r.flag("usual-modes"), r.sender(), r.text("sender") != ""
 	if r.err != nil {
 		return r.err
 	}
@@ -146,12 +155,28 @@ func (s *server) get(ctx context.Context, r *request, w *dataWriter) error {
 		if e.Path == "" && e.Type != unixfs.TypeDir {
 			h.Name = lastName(ref)
 		}
+		if marks && e.Type != unixfs.TypeDir && e.Size > 0 && adapter.Of(n).Unsent(ctx, tree, sender, e.Cid) {
+			h.PAXRecords = map[string]string{adapter.PAXUnsent: "true"}
+		}
 		return checkTarget(e)
 	})
 	if err != nil {
 		return err
 	}
 	return buf.Flush()
+}
+
+// sender returns the peer that the parameter of that name identifies, or nothing for anyone.
+func (p *params) sender() peer.ID {
+	text := p.text("sender")
+	if text == "" || text == adapter.Anyone {
+		return ""
+	}
+	id, err := peer.Decode(text)
+	if err != nil {
+		p.refuse("sender", errors.New("not a peer ID"))
+	}
+	return id
 }
 
 // checkTarget refuses a symlink that no system can create.

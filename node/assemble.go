@@ -5,10 +5,12 @@ import (
 	"os"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
+	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -22,6 +24,15 @@ func (n adapterAPI) Assemble(ctx context.Context, path unixfs.Path) (*assemble.J
 func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemble.Options) (*assemble.Job, error) {
 	ctx, r := n.read(ctx)
 	s := r.session
+	audience := n.holders.SentBy(o.Sender)
+	if ref, err := parseLive(o.Follows); err == nil && ref.ticket.Live {
+		audience = n.holders.SentUnder(ref.ticket)
+	}
+	predecessors := s.expectUpdate(audience)
+	if o.Earlier.Defined() {
+		predecessors.setRoots(o.Earlier, path.Root, nil)
+	}
+
 	describe := n.describer(s)
 	link, described, err := s.resolveJob(ctx, path, o, describe)
 	if err != nil {
@@ -41,6 +52,15 @@ func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemb
 		},
 		FetchNodes: func() { s.FetchDAG(link.Cid, exchange.FetchOptions{OnDemand: true}) },
 		FetchAll:   func() { s.FetchDAG(link.Cid, exchange.FetchOptions{}) },
+		Reuse: func(older exchange.Older) {
+			if s.network != nil {
+				s.network.Reuse(ctx, link.Cid, older)
+			}
+		},
+		ReuseFor: predecessors.setFiles, Trusts: audience.Includes, Unsent: audience.Lacks,
+		Succeed: func(earlier cid.Cid, rebuilt map[cid.Cid]block.Block) {
+			predecessors.setRoots(earlier, link.Cid, rebuilt)
+		},
 		Announce: func(ctx context.Context, cids ...cid.Cid) {
 			if n.exchange != nil {
 				n.exchange.AnnounceNow(ctx, cids...)
@@ -51,6 +71,39 @@ func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemb
 			r.close()
 		},
 	}), nil
+}
+
+// unsentNodesMax bounds the inner nodes that Unsent reads of one file.
+const unsentNodesMax = 4096
+
+// Unsent reports whether a file of a tree may have private blocks that have not come from a sender, or without one any
+// private blocks. It reads no leaf, and so suspects every small dag-pb block of linking to one.
+func (n adapterAPI) Unsent(ctx context.Context, t *Tree, sender peer.ID, file cid.Cid) bool {
+	if n.access.Empty() {
+		return false
+	}
+	audience := n.holders.SentBy(sender)
+	if file.Type() == cid.Raw {
+		return audience.Lacks(ctx, file)
+	}
+
+	for nodes, read := []cid.Cid{file}, 0; read < len(nodes); read++ {
+		b, err := t.r.session.Get(ctx, nodes[read])
+		if err != nil || audience.Lacks(ctx, nodes[read]) {
+			return true
+		}
+		links, _ := codec.Links(b) // the walk reports it
+		for _, l := range links {
+			switch isLeaf := l.Cid.Type() == cid.Raw; {
+			case isLeaf && !audience.Lacks(ctx, l.Cid):
+			case isLeaf || l.Tsize <= block.SizeMax || len(nodes) > unsentNodesMax:
+				return true
+			default:
+				nodes = append(nodes, l.Cid)
+			}
+		}
+	}
+	return false
 }
 
 // resolveJob finds the root of a job. described has that root if it is a file whose only block was not fetched.

@@ -232,7 +232,7 @@ func TestNeighboursUpdatePin(t *testing.T) {
 			must.Get(bob.UpdatePin(t.Context(), old.root, unixfs.Path{Root: next.root}, nil))
 			if !keepsOld {
 				wantUnheard(t, overheard, old.root, old.film)
-			} else if took := time.Since(began); took > 3*cafeRoundTrip {
+			} else if took := time.Since(began); took > (3+2)*cafeRoundTrip { // two descriptions show that the films share nothing
 				t.Errorf("the update has taken %v", took)
 			}
 		})

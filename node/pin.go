@@ -86,15 +86,15 @@ func (n *Node) Pin(ctx context.Context, path unixfs.Path, name string, progress 
 		return cid.Undef, fmt.Errorf("pin %s: %w", path, err)
 	}
 	defer call.End(&err)
-	root, err := n.pin(ctx, call, path, name, nil, progress)
+	root, err := n.pin(ctx, call, path, name, cid.Undef, progress)
 	if err != nil {
 		return cid.Undef, fmt.Errorf("pin %s: %w", path, err)
 	}
 	return root, nil
 }
 
-// UpdatePin pins path under the name of the pin old, and removes old once the new pin is on disk. Shared blocks are
-// not fetched again, nor are the inner nodes above them that are among the first blocks of old.
+// UpdatePin pins path under the name of the pin old, and removes old once the new pin is on disk. Only the differences
+// from old are fetched. Its private blocks help only with a private version from the same sender.
 func (n *Node) UpdatePin(ctx context.Context, old cid.Cid, path unixfs.Path, progress func(PinProgress)) (_ cid.Cid, err error) {
 	fail := func(err error) (cid.Cid, error) {
 		return cid.Undef, fmt.Errorf("update pin %s to %s: %w", old, path, err)
@@ -108,11 +108,7 @@ func (n *Node) UpdatePin(ctx context.Context, old cid.Cid, path unixfs.Path, pro
 	if err != nil {
 		return fail(err)
 	}
-	stops, err := n.firstNodes(ctx, old, exchange.StopsMax)
-	if err != nil {
-		return fail(err)
-	}
-	root, err := n.pin(ctx, call, path, p.Name, stops, progress)
+	root, err := n.pin(ctx, call, path, p.Name, old, progress)
 	if err == nil && !root.Equals(old) {
 		err = n.unpin(ctx, old)
 	}
@@ -144,13 +140,13 @@ func (n *Node) firstNodes(ctx context.Context, root cid.Cid, most int) ([]cid.Ci
 	return list, nil
 }
 
-// pin fetches and pins the DAG below path. here may list blocks whose DAGs are known to be stored in full.
-func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, name string, here []cid.Cid, progress func(PinProgress)) (cid.Cid, error) {
+// pin fetches and pins the DAG below path. old, if defined, is a stored version of it.
+func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, name string, old cid.Cid, progress func(PinProgress)) (cid.Cid, error) {
 	if err := checkPinName(name); err != nil {
 		return cid.Undef, err
 	}
 	kind := n.pinKindOf(ctx, path.Root)
-	return n.fetchAndKeep(ctx, call, kind.reader, path, here, progress, func(root cid.Cid) error {
+	return n.fetchAndKeep(ctx, call, kind.reader, path, old, progress, func(root cid.Cid) error {
 		if kind.private {
 			return n.putPrivatePin(ctx, root, name)
 		}
@@ -162,7 +158,7 @@ func (n *Node) pin(ctx context.Context, call *lifetime.Call, path unixfs.Path, n
 }
 
 // fetchAndKeep stores the DAG below path, and holds it until keep has made it a root.
-func (n *Node) fetchAndKeep(ctx context.Context, call *lifetime.Call, reader access.Reader, path unixfs.Path, here []cid.Cid, progress func(PinProgress), keep func(cid.Cid) error) (_ cid.Cid, err error) {
+func (n *Node) fetchAndKeep(ctx context.Context, call *lifetime.Call, reader access.Reader, path unixfs.Path, old cid.Cid, progress func(PinProgress), keep func(cid.Cid) error) (_ cid.Cid, err error) {
 	var root cid.Cid
 	end := func() {}
 	defer func() { end() }()
@@ -177,13 +173,18 @@ func (n *Node) fetchAndKeep(ctx context.Context, call *lifetime.Call, reader acc
 			visited, stop = g.reportProgress(progress)
 			defer call.Aside(stop) // it waits for the callback
 		}
-		found, findErr := g.find(ctx, path, here...)
+		found, findErr := g.rootAt(ctx, path)
 		if findErr != nil {
 			return findErr
 		}
 		if !root.Defined() { // held across tries, so that eviction spares the blocks fetched so far
 			drop, attempt := g.Hold(found), n.beginDownload(outer, g, found, path)
 			root, end = found, func() { attempt.End(outcomeOf(err)); drop() }
+		}
+		if !old.Defined() {
+			g.FetchDAG(root, exchange.FetchOptions{})
+		} else if err := n.announceUpdate(ctx, g, old, root); err != nil {
+			return err
 		}
 		return n.storeAll(ctx, g, root, visited)
 	})
@@ -223,18 +224,23 @@ func (n *Node) putPin(ctx context.Context, root cid.Cid, name string, inPlace bo
 }
 
 // find resolves a path to the root of a DAG, of any codec, that will be fetched as a whole.
-func (s *Session) find(ctx context.Context, path unixfs.Path, here ...cid.Cid) (cid.Cid, error) {
+func (s *Session) find(ctx context.Context, path unixfs.Path) (cid.Cid, error) {
+	root, err := s.rootAt(ctx, path)
+	if err == nil {
+		s.FetchDAG(root, exchange.FetchOptions{})
+	}
+	return root, err
+}
+
+// rootAt resolves a path to the root of a DAG of any codec.
+func (s *Session) rootAt(ctx context.Context, path unixfs.Path) (cid.Cid, error) {
 	if !path.Root.Defined() {
 		return cid.Undef, block.ErrUndefined
 	}
 	if err := checkPath(s.denied, path); err != nil {
 		return cid.Undef, err
 	}
-	root, err := unixfs.Follow(ctx, s, path)
-	if err == nil {
-		s.FetchDAG(root, exchange.FetchOptions{Stops: here})
-	}
-	return root, err
+	return unixfs.Follow(ctx, s, path)
 }
 
 // reportProgress calls progress periodically until stop, with the last totals that visited has received.

@@ -95,7 +95,7 @@ func (n *Node) PinNewest(ctx context.Context, ref, name string, progress func(Pi
 		err = n.explainHidden(ctx, n.readerFor(f), err)
 	}
 	if err == nil {
-		_, err = n.fetchAndKeep(ctx, call, n.readerFor(f), unixfs.Path{Root: v.Cid}, nil, progress, func(cid.Cid) error { return n.putFollowing(ctx, f) })
+		_, err = n.fetchAndKeep(ctx, call, n.readerFor(f), unixfs.Path{Root: v.Cid}, cid.Undef, progress, func(cid.Cid) error { return n.putFollowing(ctx, f) })
 	}
 	if err != nil {
 		return FollowingPin{}, opError("pin "+r.label(), err)

@@ -36,6 +36,7 @@ func (n *Node) checkVersionFits(ctx context.Context, reader access.Reader, old, 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	m := &versionMeter{n: n, session: n.newSession(ctx, reader), checkAt: measuredSizeMin, leafSizes: make(map[cid.Cid]int64)}
+	m.session.expectUpdate(n.holders.AudienceOfPin(reader, old, next)).setRoots(old, next, nil)
 
 	// As a rule the whole version fits into the free space, which its root shows.
 	root, err := m.session.Get(ctx, next)

@@ -38,6 +38,9 @@ type Session struct {
 	screen  *neighbours.Screen       // may be nil
 	dag     atomic.Pointer[dagFetch] // to be fetched as such once a block is missing
 	trace   *tracing.Fetch           // nil unless the request is traced
+
+	hasDAG       atomic.Bool   // FetchDAG has been called
+	predecessors *predecessors // nil unless it fetches an update
 }
 
 // writeOnly is the part of the store that shows no block.
@@ -111,6 +114,10 @@ func (s *Session) get(ctx context.Context, c cid.Cid, loan *recycle.Loan) (_ blo
 		return b, err
 	}
 
+	if errors.Is(err, block.ErrNotFound) && s.predecessors.await(ctx, c) {
+		b, err = s.local(ctx, c)
+	}
+
 	// The fetch of an announced DAG starts only at the first missing block. If the block was in a user's file that can
 	// no longer supply it, a failure names that file too.
 	if errors.Is(err, block.ErrNotFound) {
@@ -134,6 +141,9 @@ func (s *Session) follow(ctx context.Context, node block.Block) {
 	if s.network != nil {
 		s.network.Read(ctx, node)
 		s.screen.Read(node)
+	}
+	if s.predecessors != nil {
+		s.predecessors.pairLinks(ctx, node)
 	}
 }
 
@@ -191,6 +201,7 @@ func (s *Session) FetchDAG(root cid.Cid, o exchange.FetchOptions) {
 	}
 	o.Stops = slices.Clone(o.Stops)
 	s.begins(root)
+	s.hasDAG.Store(true)
 	s.dag.Store(&dagFetch{root, o})
 }
 
@@ -228,6 +239,7 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	if s.network == nil {
 		return
 	}
+	lasting := ctx
 	ctx, call, err := s.life.Admit(ctx)
 	if err != nil {
 		return
@@ -235,7 +247,8 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 	defer call.End(nil)
 	var missing []cid.Cid
 	for _, c := range cids {
-		if _, err := s.blocks.Size(ctx, c); errors.Is(err, block.ErrNotFound) && !s.denied.Denies(c) {
+		_, err := s.blocks.Size(ctx, c)
+		if errors.Is(err, block.ErrNotFound) && !s.denied.Denies(c) && s.predecessors.start(lasting, c) == nil {
 			missing = append(missing, c)
 		}
 	}

@@ -15,6 +15,12 @@ const (
 	PAXTsize = "P2PNODE.tsize"
 )
 
+// PAXUnsent marks a file in the tar of a get: see assemble.Entry.Unsent. A get asks for it by naming a sender, or Anyone.
+const (
+	PAXUnsent = "P2PNODE.unsent"
+	Anyone    = "anyone"
+)
+
 // StoredHeader returns the tar entry for a stored DAG of tsize bytes.
 func StoredHeader(name, cid string, tsize uint64) *tar.Header {
 	records := map[string]string{PAXCid: cid, PAXTsize: strconv.FormatUint(tsize, 10)}

@@ -1,6 +1,6 @@
 // Package assemble is the node's side of a download that is written once: leaves go to their offsets in the files of
 // a client, in any order, and are served to peers from there. Leaves that an older copy or an interrupted download
-// holds are not fetched.
+// holds are not fetched, and of the others only the differences are (older.go).
 //
 // Read assemble.go first. A client opens a [Job] and calls Plan until the plan is final. Each call is a [Round]: a walk
 // over the tree that names further files. For these the client passes older copies to Reuse, and parts, the unfinished
@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
@@ -51,6 +52,7 @@ type Entry struct {
 	Guess   bool `json:"guess,omitempty"`
 	Missing bool `json:"missing,omitempty"` // see Job.Fetch
 	Private bool `json:"private,omitempty"` // after Fetch: the file has bytes of a private offer
+	Unsent  bool `json:"unsent,omitempty"`  // after Fetch: it has private blocks of the node, which its sender may only have named
 
 	// For a client in the node's process:
 	Cid  cid.Cid `json:"-"`
@@ -83,10 +85,13 @@ type Offer struct {
 	File  *os.File `json:"-"`               // open; the caller closes it. Keep needs none.
 	Name  string   `json:"name,omitempty"`  // for Into: the user's name of the file, for errors
 	Stays bool     `json:"stays,omitempty"` // for Reuse: the entry is not fetched, even if it differs
-	// Elsewhere, for Reuse: the file has another path than the entry, and only supplies leaves.
+	// Elsewhere, for Reuse: the file has another path than the entry, and only supplies bytes. With the ID 0 it is a
+	// stray, which belongs to no entry, and is read only if leaves are missing.
 	Elsewhere bool `json:"elsewhere,omitempty"`
 	// Private, for Reuse and Into: the bytes that the file has now may go into parts, but to no peer.
 	Private bool `json:"private,omitempty"`
+	// Known, for Reuse: the sender may have these bytes, and so may learn which small pieces of a leaf they supply.
+	Known bool `json:"known,omitempty"`
 	// ToRepo, for Into: the leaves that arrive for the file are stored in the repo too, as far as it has room.
 	ToRepo bool `json:"to_repo,omitempty"`
 }
@@ -94,7 +99,7 @@ type Offer struct {
 // Node is a Job as its client sees it, which may be in another process. The calls may close the offered files.
 type Node interface {
 	Plan(ctx context.Context) (Round, error)
-	Suggest(ctx context.Context, nodes [][]byte) error
+	Suggest(ctx context.Context, nodes [][]byte, root cid.Cid) error
 	Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool, err error)
 	Into(ctx context.Context, parts []Offer) error
 	Tree(ctx context.Context) ([]Entry, error)
@@ -127,6 +132,15 @@ type Source struct {
 	FetchNodes func()
 	// FetchAll makes Session fetch every missing block, in the order that suits the swarm.
 	FetchAll func()
+	// Reuse is exchange.Session.Reuse, for the leaves that the swarm fetches. ReuseFor is for one that is fetched alone.
+	Reuse    func(exchange.Older)
+	ReuseFor func(leaf cid.Cid, older exchange.Older)
+	// Succeed has changed nodes fetched as their differences from those below an earlier root, which are stored or rebuilt.
+	Succeed func(earlier cid.Cid, rebuilt map[cid.Cid]block.Block)
+	// Trusts reports whether a peer may have the bytes of Known offers.
+	Trusts func(peer.ID) bool
+	// Unsent reports whether a stored block is private, and has not come from the sender.
+	Unsent func(context.Context, cid.Cid) bool
 	// Flush waits until the blocks that Session has returned have gone through Put.
 	Flush func(context.Context) error
 	// Announce tells the exchange of blocks that it did not fetch.
@@ -139,6 +153,9 @@ type Source struct {
 
 // Jobs are the running jobs of a node. The zero value has none.
 type Jobs struct {
+	// built has the leaves with private bytes that are on their way to Put, with their jobs, which may have ended.
+	built sync.Map
+
 	mu   sync.Mutex
 	list []*Job // replaced, never changed
 }
@@ -158,6 +175,7 @@ type Job struct {
 
 	private   *inplace.Store // the leaves of private offers
 	withholds atomic.Bool    // it has some
+	built     sync.Map       // the set of leaves that the exchange has built from private offers
 
 	calls     sync.Mutex // held by each method; guards the following fields
 	rounds    int
@@ -174,6 +192,10 @@ type Job struct {
 	suggestedSize int             // bytes
 	borrowed      []*inplace.File // see Offer.Elsewhere
 
+	remnants           []*remnant
+	hasPrivateRemnants bool
+	swarms             bool // Session fetches the tree as a whole
+
 	writing sync.RWMutex // held shared during a write, and exclusively to change what follows, or a file's part
 	sealed  bool         // nothing is written any more
 	leaves  map[cid.Cid][]*extent
@@ -182,7 +204,8 @@ type Job struct {
 // Open starts the job of the tree below root.
 func (js *Jobs) Open(root cid.Cid, src Source) *Job {
 	j := &Job{jobs: js, src: src, root: root, failed: make(chan struct{}), suggested: make(map[cid.Cid]block.Block), private: newPrivateStore(),
-		zeros: make(map[int64][]cid.Cid), byPath: make(map[string]*file), leaves: make(map[cid.Cid][]*extent)}
+		swarms: !src.Update,
+		zeros:  make(map[int64][]cid.Cid), byPath: make(map[string]*file), leaves: make(map[cid.Cid][]*extent)}
 	js.mu.Lock()
 	defer js.mu.Unlock()
 	js.list = append(slices.Clip(js.list), j)
@@ -204,13 +227,22 @@ type diverted struct {
 }
 
 func (d diverted) Put(ctx context.Context, blocks ...block.Block) error {
+	blocks, built := d.jobs.takeBuilt(ctx, blocks)
 	for _, j := range d.jobs.running() {
 		blocks = j.take(ctx, blocks, d.Store)
-		if len(blocks) == 0 {
-			return ctx.Err() // the store may still be copying them then
-		}
 	}
-	return d.Store.Put(ctx, blocks...)
+
+	err := ctx.Err() // the store may still be copying them then
+	if len(blocks) > 0 {
+		err = d.Store.Put(ctx, blocks...)
+	}
+	if err != nil {
+		return err // the exchange may put the built leaves again
+	}
+	for _, c := range built {
+		d.jobs.built.Delete(c)
+	}
+	return nil
 }
 
 // call runs f as a method of the job. Its context ends early when the node closes or a write fails.

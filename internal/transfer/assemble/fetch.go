@@ -84,6 +84,9 @@ func (j *Job) Fetch(ctx context.Context) (entries []Entry, err error) {
 		// The download is not complete while a wanted file still needs Into and another Fetch.
 		j.seal()
 		entries, err = j.entries()
+		for i, f := range j.tree {
+			entries[i].Unsent = f.poured.Load() || slices.ContainsFunc(f.extents, func(e *extent) bool { return j.src.Unsent(ctx, e.cid) })
+		}
 		if err == nil && !slices.ContainsFunc(j.tree, func(f *file) bool { return f.wanted() && f.part == nil }) {
 			j.outcome = Complete
 		}
@@ -247,7 +250,8 @@ func (j *Job) pour(ctx context.Context, e *extent) error {
 	}
 	_, err = from.WriteTo(io.NewOffsetWriter(to, e.offset))
 	if err = errors.Join(err, to.Close()); err == nil {
-		j.wrote(e, e.size, false)
+		e.file.poured.Store(true)
+		j.wrote(e, e.size, j.withholds.Load())
 	}
 	return err
 }

@@ -2,7 +2,7 @@ package assemble
 
 import "context"
 
-// A Func calls f with a job for the content at ref. Only the flags of o reach the job. progress gets the bytes that are
+// A Func calls f with a job for the content at ref. Only some fields of o reach the job. progress gets the bytes that are
 // done, and an estimate of all. A non-empty id lets control.Client.Watch follow the fetch.
 type Func[Ref any] func(ctx context.Context, ref Ref, id string, o Options, progress func(done, total int64), f func(Node) error) error
 

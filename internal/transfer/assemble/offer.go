@@ -18,7 +18,7 @@ func (j *Job) open(offers []Offer, write bool) ([]*opened, error) {
 	list := make([]*opened, len(offers))
 	for i, o := range offers {
 		f, err := j.fileOf(o)
-		if err != nil {
+		if isStray := o.ID == 0 && o.Elsewhere && !write; err != nil && !isStray {
 			return nil, err
 		}
 		info, err := o.File.Stat()
@@ -29,7 +29,7 @@ func (j *Job) open(offers []Offer, write bool) ([]*opened, error) {
 			return nil, fmt.Errorf("assemble %s: not a regular file that is open for that access", o.Path)
 		}
 		list[i] = &opened{File: o.File, file: f, info: info, sparse: write, private: o.Private}
-		if o.Private {
+		if o.Private && f != nil {
 			list[i].withheld, _ = j.private.Track(o.File, string(o.Path)) // else its leaves are fetched
 		}
 	}
@@ -56,7 +56,12 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 		}
 
 		// Choose the in-place file from which each offer's leaves will be served.
+		var compared []*opened
 		for i, o := range files {
+			if o.file == nil {
+				continue
+			}
+			compared = append(compared, o)
 			o.file.stays = olds[i].Stays
 			switch {
 			case toRepo || o.private: // none: they are copied to the repo, or withheld
@@ -72,32 +77,29 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 			}
 		}
 
-		// The first search looks for each leaf at its offset in the new file.
-		if err := j.search(ctx, files, toRepo); err != nil {
+		if err := j.search(ctx, compared, toRepo); err != nil {
 			return err
 		}
 
-		// A file is the same if it has every leaf and nothing more. If its size differs, an insertion or a cut has
-		// probably moved the rest of it by that much, and a second search looks there.
-		var resized []*opened
+		// A file is the same if it has every leaf and nothing more. Any other may have parts of the missing leaves.
 		var unchanged []*inplace.File
 		for i, o := range files {
 			f := o.file
-			f.same = !olds[i].Elsewhere && int(o.matched.Load()) == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
-			same[i] = f.same
-			o.shift = o.info.Size() - f.Size
-			if f.same {
-				f.length.Store(o.info.Size())
-				f.private.Store(o.private)
+			same[i] = !olds[i].Elsewhere && o.matched == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
+			if !olds[i].Elsewhere {
+				f.same = same[i]
 			}
-			if f.same && f.old != nil {
+			if !same[i] {
+				j.addRemnants(olds[i], f, o.info.Size(), o.used)
+				continue
+			}
+			f.length.Store(o.info.Size())
+			f.private.Store(o.private)
+			if f.old != nil {
 				unchanged = append(unchanged, f.old)
 			}
-			if o.shift != 0 && len(f.extents) > 1 && !f.stays {
-				resized = append(resized, o)
-			}
 		}
-		return cmp.Or(j.search(ctx, resized, toRepo), j.save(ctx, unchanged))
+		return j.save(ctx, unchanged)
 	})
 }
 
@@ -105,10 +107,13 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 func (j *Job) search(ctx context.Context, files []*opened, toRepo bool) error {
 	return j.scan(ctx, files, func(found []chunk) error {
 		for _, c := range found {
+			c.disk.mu.Lock()
+			c.disk.used = append(c.disk.used, span{c.at.offset, int64(len(c.data))})
 			if c.block.Cid() == c.at.cid {
-				c.disk.matched.Add(1)
+				c.disk.matched++
 				j.count(c.at, int64(len(c.data)))
 			}
+			c.disk.mu.Unlock()
 		}
 		found = j.withhold(found)
 		if toRepo {
@@ -148,7 +153,7 @@ func (j *Job) refer(ctx context.Context, found []chunk) {
 	var cids []cid.Cid
 	for _, c := range found {
 		// Add refuses an empty leaf, which costs next to nothing to fetch.
-		if f := c.disk.tracked; f != nil && f.Add(c.block, c.at.offset+c.disk.shift) == nil {
+		if f := c.disk.tracked; f != nil && f.Add(c.block, c.at.offset) == nil {
 			cids = append(cids, c.block.Cid())
 		}
 	}
@@ -203,6 +208,9 @@ func (j *Job) attach(o *opened, offer Offer, probe bool) error {
 	}
 	p := newPart(tracked, o, cmp.Or(offer.Name, string(offer.Path)))
 	p.toRepo = offer.ToRepo
+	if j.hasPrivateRemnants {
+		p.withheld, _ = j.private.Track(o.File, string(offer.Path)) // the same call has just succeeded
+	}
 	if probe && !p.isWritable() {
 		return fmt.Errorf("%w: the daemon cannot write %s", ErrUnsuitable, offer.Path)
 	}

@@ -15,10 +15,11 @@ var errPartGone = errors.New("its unfinished copy was moved or deleted")
 // part is the file in which an entry is assembled. No descriptor is kept, since a tree may have more files than a
 // process can open.
 type part struct {
-	tracked *inplace.File
-	name    string      // see Offer.Name
-	info    fs.FileInfo // when it was offered
-	toRepo  bool        // see Offer.ToRepo
+	tracked  *inplace.File
+	withheld *inplace.File // holds its leaves that have private bytes; or nil
+	name     string        // see Offer.Name
+	info     fs.FileInfo   // when it was offered
+	toRepo   bool          // see Offer.ToRepo
 	// folder is set where a closed file may get another inode number. The name in that folder, which the client
 	// keeps open, identifies the file then.
 	folder fs.FileInfo

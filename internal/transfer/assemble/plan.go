@@ -50,6 +50,9 @@ type file struct {
 	part  *part         // where it is assembled; or nil
 	kept  bool          // the part outlives the job
 	stays bool          // see Offer.Stays
+
+	remnants []*remnant  // of the offers for it
+	poured   atomic.Bool // it has leaves that the plan does not list
 }
 
 // extent is the place of a block's bytes in a file.
@@ -89,8 +92,10 @@ func (j *Job) Plan(ctx context.Context) (r Round, err error) {
 		isWide := len(slices.DeleteFunc(slices.Clone(j.files), needsNoFetch)) > singlesMax
 		isDeep := j.src.Sparing && j.rounds == roundsMax-1
 		if j.src.Update && (isWide || isDeep) {
+			j.swarms = true
 			j.src.FetchNodes()
 		}
+		j.reuseForGuesses(ctx)
 
 		// A block that no source has ends the walk. If it belongs to a guess, it costs only that entry: find all the
 		// lost guesses, and walk again without them.

@@ -24,11 +24,37 @@ func newPrivateStore() *inplace.Store {
 // withhold notes chunks of private offers in the job's own store, and returns the others.
 func (j *Job) withhold(found []chunk) []chunk {
 	return slices.DeleteFunc(found, func(c chunk) bool {
-		if f := c.disk.withheld; f != nil && f.Add(c.block, c.at.offset+c.disk.shift) == nil {
+		if f := c.disk.withheld; f != nil && f.Add(c.block, c.at.offset) == nil {
 			j.withholds.Store(true)
 		}
 		return c.disk.private
 	})
+}
+
+// withholdBuilt notes that the exchange is about to deliver a leaf with bytes of a private offer.
+func (j *Job) withholdBuilt(leaf cid.Cid) {
+	j.built.Store(leaf, true)
+	j.withholds.Store(true)
+	j.jobs.built.Store(leaf, j)
+}
+
+func (j *Job) isBuilt(leaf cid.Cid) bool {
+	_, is := j.built.Load(leaf)
+	return is
+}
+
+// takeBuilt passes the leaves of withholdBuilt to their jobs, and returns the other blocks and those leaves. One that its
+// job does not write is dropped.
+func (js *Jobs) takeBuilt(ctx context.Context, blocks []block.Block) (rest []block.Block, built []cid.Cid) {
+	for _, b := range blocks {
+		if j, ok := js.built.Load(b.Cid()); ok {
+			j.(*Job).take(ctx, []block.Block{b}, nil)
+			built = append(built, b.Cid())
+		} else {
+			rest = append(rest, b)
+		}
+	}
+	return rest, built
 }
 
 // isStored reports whether the node has a block.
@@ -59,7 +85,7 @@ func (j *Job) get(ctx context.Context, c cid.Cid) (b block.Block, private bool, 
 		}
 	}
 	b, err = j.src.Session.Get(ctx, c)
-	return b, false, err
+	return b, j.isBuilt(c), err
 }
 
 // reader is the job's Session with the withheld leaves.

@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -43,12 +42,14 @@ type opened struct {
 	info fs.FileInfo
 	// sparse: zeros are probably unwritten parts, and not worth hashing.
 	sparse  bool
-	matched atomic.Int64  // extents that hold their leaves
 	tracked *inplace.File // serves the leaves that are found; or nil
 	// private is Offer.Private. withheld then takes the place of tracked, unless the node cannot open the path.
 	private  bool
 	withheld *inplace.File
-	shift    int64 // is added to the offsets, in a second search for the extents that the first has missed
+
+	mu      sync.Mutex // guards the following fields during a scan
+	matched int        // extents that hold their own leaves
+	used    []span     // those that hold any leaf of the tree
 }
 
 // sizeAt returns the length of the chunk at e, or -1 if there can be none.
@@ -57,7 +58,7 @@ func (o *opened) sizeAt(e *extent) int64 {
 	if size == wholeFile {
 		size = o.info.Size()
 	}
-	if size > block.SizeMax || e.offset+o.shift < 0 || e.offset+o.shift+size > o.info.Size() || (o.shift != 0 && e.counted.Load()) {
+	if size > block.SizeMax || e.offset+size > o.info.Size() {
 		return -1
 	}
 	return size
@@ -115,7 +116,7 @@ func read(chunks []chunk, buf []byte) (filled []chunk) {
 	for _, c := range chunks {
 		n := int(c.disk.sizeAt(c.at))
 		c.data, buf = buf[:n:n], buf[n:n]
-		if _, err := c.disk.ReadAt(c.data, c.at.offset+c.disk.shift); err == nil && !(c.disk.sparse && outfile.IsZero(c.data)) {
+		if _, err := c.disk.ReadAt(c.data, c.at.offset); err == nil && !(c.disk.sparse && outfile.IsZero(c.data)) {
 			filled = append(filled, c)
 		}
 	}

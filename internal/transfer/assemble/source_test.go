@@ -13,6 +13,7 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	dssync "github.com/ipfs/go-datastore/sync"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
@@ -46,6 +47,7 @@ type download struct {
 	files   *inplace.Store
 	fetched atomic.Int64 // leaves
 	ends    []assemble.Outcome
+	older   exchange.Older // the last that the job has offered
 }
 
 func downloadTree(t *testing.T, leaves build.Leaves, files tree) *download {
@@ -75,6 +77,9 @@ func downloadRoot(t *testing.T, remote blockstore.Store, root cid.Cid) *download
 		AwaitNodes: func(context.Context) {},
 		Clone:      func(*os.File, int64, block.Block) bool { return false },
 		FetchAll:   func() {},
+		Reuse:      func(older exchange.Older) { d.older = older },
+		Trusts:     func(peer.ID) bool { return true },
+		Unsent:     func(context.Context, cid.Cid) bool { return false },
 		Flush:      func(context.Context) error { return nil },
 		Announce:   func(context.Context, ...cid.Cid) {},
 		End:        func(o assemble.Outcome) { d.ends = append(d.ends, o) },

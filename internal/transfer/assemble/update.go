@@ -2,9 +2,11 @@ package assemble
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
@@ -25,8 +27,8 @@ const (
 	swarmSizeMin = 256 << 10
 )
 
-// Options say which entries the client has already, or does not want. The zero value fetches the whole tree. The
-// functions serve only a client in the node's process, since they cannot cross the control socket.
+// Options say which entries the client has already, or does not want. The zero value fetches the whole tree. Only
+// Update, Sparing, Eager and Sender cross the control socket.
 type Options struct {
 	// Update: most inner nodes are in the repo, or will be suggested. Without Has, the first round is Shallow.
 	Update bool
@@ -35,6 +37,11 @@ type Options struct {
 	// Eager: the client has no leaf and wants all. The first ones follow the inner nodes unrequested, which saves a round
 	// trip, but may put them into the repo.
 	Eager bool
+	// Sender is the peer that has delivered the Known offers. Default: they are public.
+	Sender peer.ID
+	// Follows, a live ticket or a name, has delivered them instead. Earlier is its version that the client has, if known.
+	Follows string
+	Earlier cid.Cid
 	// Has, unless nil, reports whether the client has an entry and all below it. Such an entry is Held. The references
 	// into the client's files are saved, since later jobs will not see them.
 	Has func(path string, c cid.Cid) bool
@@ -73,8 +80,9 @@ func (j *Job) glance(ctx context.Context) (Round, error) {
 }
 
 // Suggest takes inner nodes that the client has rebuilt from its older copy. Those that the tree links to are stored
-// instead of being fetched.
-func (j *Job) Suggest(ctx context.Context, nodes [][]byte) error {
+// instead of being fetched. The last call may name their root, if the sender may have all of them. Changed nodes then
+// travel as their differences from those.
+func (j *Job) Suggest(ctx context.Context, nodes [][]byte, root cid.Cid) error {
 	return j.call(ctx, func(context.Context) error {
 		blocks, _ := block.NewAll(nodes, prefixOf(j.root)) // a hash that cannot be made matches nothing
 		for _, b := range blocks {
@@ -82,6 +90,9 @@ func (j *Job) Suggest(ctx context.Context, nodes [][]byte) error {
 				j.suggested[b.Cid()] = b
 				j.suggestedSize += b.Size() + extentSize
 			}
+		}
+		if root.Defined() {
+			j.src.Succeed(root, maps.Clone(j.suggested))
 		}
 		return nil
 	})
@@ -106,10 +117,12 @@ func (j *Job) adopt(ctx context.Context, c cid.Cid) {
 
 // joinSwarm has the missing leaves fetched in the order that suits the swarm, if that is worth it and all are wanted.
 func (j *Job) joinSwarm(ctx context.Context) {
-	if slices.ContainsFunc(j.tree, func(f *file) bool { return f.Held }) && !j.lacks(ctx, swarmSizeMin) {
+	if !j.swarms && slices.ContainsFunc(j.tree, func(f *file) bool { return f.Held }) && !j.lacks(ctx, swarmSizeMin) {
+		j.reuseSingly(ctx, j.tree)
 		return
 	}
 
+	j.reuseTogether(ctx, j.tree)
 	if j.src.Update {
 		_ = j.src.Flush(ctx) // the swarm looks for the nodes in the store, and else fetches them
 	}

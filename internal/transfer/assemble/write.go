@@ -48,7 +48,7 @@ func (j *Job) take(ctx context.Context, blocks []block.Block, repo block.Putter)
 		}
 		data, isLeaf := inplace.Payload(b)
 		if i := slices.IndexFunc(extents, func(e *extent) bool { return e.awaits(len(data)) }); isLeaf && i >= 0 {
-			writes = append(writes, write{at: extents[i], block: b, data: data})
+			writes = append(writes, write{at: extents[i], block: b, data: data, private: j.isBuilt(b.Cid())})
 		} else if !isLeaf || !slices.ContainsFunc(extents, func(e *extent) bool { return e.written.Load() }) {
 			rest = append(rest, b)
 		}
@@ -66,7 +66,7 @@ func (j *Job) take(ctx context.Context, blocks []block.Block, repo block.Putter)
 func copyToRepo(ctx context.Context, writes []write, repo block.Putter) {
 	var blocks []block.Block
 	for _, w := range writes {
-		if w.at.file.part.toRepo {
+		if w.at.file.part.toRepo && !w.private {
 			blocks = append(blocks, w.block)
 		}
 	}
@@ -75,7 +75,7 @@ func copyToRepo(ctx context.Context, writes []write, repo block.Putter) {
 	}
 	err := repo.Put(ctx, blocks...)
 	for i, w := range writes {
-		writes[i].stored = err == nil && w.at.file.part.toRepo
+		writes[i].stored = err == nil && w.at.file.part.toRepo && !w.private
 	}
 }
 
@@ -131,6 +131,8 @@ func (j *Job) writeFile(writes []write) error {
 	for _, w := range writes {
 		if !w.private {
 			_ = p.tracked.Add(w.block, w.at.offset) // a block that is no leaf is served from the repo
+		} else if p.withheld != nil {
+			_ = p.withheld.Add(w.block, w.at.offset) // else a repeat of it is fetched
 		}
 		j.wrote(w.at, int64(len(w.data)), w.private)
 	}

@@ -21,6 +21,7 @@ type assembly struct {
 	node    assemble.Node
 	first   assemble.Round
 	origins provenance
+	seeds   []supply
 	// copiesOlder: the node copies the leaves that older copies supply into its repo, instead of referring to those files.
 	copiesOlder bool
 
@@ -61,6 +62,9 @@ func (a *assembly) compareAll(ctx context.Context) error {
 func (a *assembly) compareOlder(ctx context.Context, files []assemble.Entry) (guesses []assemble.Entry, _ error) {
 	for batch := range slices.Chunk(files, assemble.OffersMax) {
 		if err := a.offerOlder(ctx, batch); err != nil {
+			return nil, err
+		}
+		if err := a.offerSeeds(ctx, batch); err != nil {
 			return nil, err
 		}
 
@@ -113,7 +117,7 @@ func (a *assembly) offerOlder(ctx context.Context, files []assemble.Entry) error
 				// Take the sum before the node reads the file, so that a later edit cannot pass for the entry.
 				v.Sum = Checksum(p, info, a.buf)
 			}
-			offers = append(offers, assemble.Offer{ID: e.ID, Path: []byte(p.Path()), File: f, Stays: a.o.Existing == Skip, Private: a.withholds(origin)})
+			offers = append(offers, assemble.Offer{ID: e.ID, Path: []byte(p.Path()), File: f, Stays: a.o.Existing == Skip, Private: a.withholds(origin), Known: origin == known})
 			paths = append(paths, string(e.Path))
 			versions = append(versions, v)
 		}
@@ -143,19 +147,16 @@ func (a *assembly) offer(ctx context.Context, offers []assemble.Offer) (same []b
 
 // prepareFetch does all that may spare or refuse the fetch of leaves: it reports conflicts, finds renamed files, and
 // frees the space of outdated parts.
-func (a *assembly) prepareFetch(ctx context.Context) (err error) {
-	// A target that this attempt has made has no files to conflict with.
-	var tree []assemble.Entry
-	if len(a.opened)+len(a.pending) > 0 && !a.target.made {
-		if tree, err = a.listTree(ctx); err != nil {
+func (a *assembly) prepareFetch(ctx context.Context) error {
+	// A target that this attempt has made has no files to conflict with, or to search.
+	if len(a.opened)+len(a.pending) > 0 && (!a.target.made || len(a.seeds) > 0) {
+		tree, err := a.listTree(ctx)
+		if err != nil {
 			return err
 		}
 		if _, err := a.plan(tree, new(Result)); err != nil {
 			return err
 		}
-	}
-
-	if len(a.pending) > 0 && a.mayHaveRenamed() {
 		if err := a.offerRenamed(ctx, tree); err != nil {
 			return err
 		}
@@ -165,13 +166,6 @@ func (a *assembly) prepareFetch(ctx context.Context) (err error) {
 		a.stage.prune(slices.Concat(a.opened, a.pending))
 	}
 	return nil
-}
-
-// mayHaveRenamed reports whether a search for renamed files can help the node. It knows the indexed files already, except
-// for the private ones.
-func (a *assembly) mayHaveRenamed() bool {
-	hasHistory := a.first.Shallow && len(a.history.Origins) > 0
-	return hasHistory || a.base.Index.HasPrivate()
 }
 
 // listTree returns the checked tree, without fetching a leaf.

@@ -62,6 +62,8 @@ type Options struct {
 	// History, unless nil, returns that of the sender and a folder: the target, or the folder of a single file. The
 	// download adds its files.
 	History func(dir string) *History
+	// Seeds are further older versions, for Assemble.
+	Seeds []Seed
 	// Fault, unless nil, is called between changes to the disk. Tests interrupt a download with it.
 	Fault func() error
 

@@ -22,9 +22,10 @@ type History struct {
 	Pathless bool
 }
 
-// A Delivery is a file or link as a download has left it.
+// A Delivery is a file, folder or link as a download has left it.
 type Delivery struct {
 	Fingerprint uint64
+	Folder      bool
 	Mode        fs.FileMode // that the sender has recorded, or 0
 }
 
@@ -42,10 +43,16 @@ func (h *History) deliveryAt(at string) (d Delivery, found bool) {
 	return d, found
 }
 
+// Lists reports whether the sender has ever delivered to a path.
+func (h *History) Lists(at string) bool {
+	_, found := h.deliveryAt(at)
+	return found
+}
+
 // delivered reports whether the sender has delivered a version to a path.
 func (h *History) delivered(at string, v Version) bool {
 	if d, found := h.deliveryAt(at); found {
-		return d.Fingerprint == v.fingerprint()
+		return !d.Folder && d.Fingerprint == v.fingerprint()
 	}
 	return h.Pathless && h.Origins[v.fingerprint()] != foreign
 }
@@ -58,6 +65,9 @@ func (u *update) remember(steps []Step) {
 	if isTree && max(len(h.Origins), len(h.Paths)) > 4*len(steps)+historySpare {
 		*h = History{}
 	}
+	if !isTree && len(h.Origins) > 4*len(h.Paths)+historySpare {
+		h.Origins, h.Pathless = nil, false
+	}
 	if h.Origins == nil {
 		h.Origins = make(map[uint64]Origin)
 	}
@@ -66,7 +76,11 @@ func (u *update) remember(steps []Step) {
 	}
 
 	for _, s := range steps {
-		if s.isDir() || !s.Delivers() {
+		if !s.Delivers() {
+			continue
+		}
+		if s.isDir() {
+			h.Paths[xxhash.Sum64String(s.At)] = Delivery{Folder: true, Mode: s.Mode}
 			continue
 		}
 		v := u.written(s)
@@ -77,8 +91,8 @@ func (u *update) remember(steps []Step) {
 		if u.isSenders(s, v, &old) {
 			h.Paths[xxhash.Sum64String(s.At)] = Delivery{Fingerprint: key, Mode: s.Mode}
 		}
-		if isTree {
-			h.Origins[key] = max(h.Origins[key], originOf(s.Private))
+		if isTree || !h.Pathless { // there an origin would let the sender replace the file's copies
+			h.Origins[key] = max(h.Origins[key], originOf(s.Private, s.Unsent))
 		}
 	}
 	h.Pathless = h.Pathless && !isTree

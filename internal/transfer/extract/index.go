@@ -16,6 +16,7 @@ type Indexed struct {
 	Version  Version     // without a path. Changed is 0 until a scan has found the sum with settled times.
 	Mode     fs.FileMode // that the publisher has recorded, or 0
 	Private  bool        // see assemble.Entry
+	Unsent   bool        // likewise
 }
 
 // An Index is a read-only view of the entries that earlier revisions have written to a folder. The zero value has none.

@@ -1,21 +1,20 @@
 package extract
 
 import (
-	"cmp"
 	"context"
 	"io/fs"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
 	"github.com/p2pnode/p2pnode/block"
-	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/inplace"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
 
-// An older copy has more to give than the file at the same path: inner nodes, and files under other names. The target
+// An older copy has more to give than the file at the same path: inner nodes, and files under other names (seed.go). The target
 // may be a home folder, so both searches are in proportion to the download, and pass over foreign files.
 
 const (
@@ -27,6 +26,8 @@ const (
 	suggestionSize = 256 << 10
 	// strangersMax is how many entries the search for renamed files passes, besides twice those of the tree.
 	strangersMax = 1000
+	// seedEntriesMax is how many more it passes in a seed that the user has named.
+	seedEntriesMax = 1 << 20
 )
 
 // suggester passes the inner nodes of a build to a job, in batches.
@@ -42,7 +43,7 @@ func (s suggester) Put(ctx context.Context, blocks ...block.Block) error {
 		}
 		lastBatch := size > 0 && i == len(blocks)-1
 		if size >= suggestionSize || lastBatch {
-			if err := s.node.Suggest(ctx, nodes); err != nil {
+			if err := s.node.Suggest(ctx, nodes, cid.Undef); err != nil {
 				return err
 			}
 			nodes, size = nil, 0
@@ -65,6 +66,7 @@ func (a *assembly) suggest(ctx context.Context) {
 	tree := build.NewTree(suggester{a.node}, o)
 
 	// The size of an entry is that of its DAG, or 0 if the node needs no suggestion for it. It limits the work.
+	allKnown := true
 	for _, e := range a.first.Files {
 		top, _, info := a.older(&e)
 		if info == nil || !info.IsDir() || e.Size == 0 {
@@ -72,32 +74,42 @@ func (a *assembly) suggest(ctx context.Context) {
 		}
 		budget := 2 * e.Size
 		_ = fs.WalkDir(a.target.Top().FS(), top, func(at string, _ fs.DirEntry, _ error) error {
-			budget -= linkSize + a.rebuild(ctx, tree, at)
+			read, isKnown := a.rebuild(ctx, tree, at)
+			budget -= linkSize + read
+			allKnown = allKnown && isKnown
 			if budget < 0 {
 				return fs.SkipAll
 			}
 			return ctx.Err()
 		})
 	}
-	_, _ = tree.Finish(ctx, nil)
+
+	// The sender learns which parts of its changed nodes the rebuilt ones have, so those must hold no name of the user's.
+	if root, err := tree.Finish(ctx, nil); err == nil && allKnown {
+		_ = a.node.Suggest(ctx, nil, root.Cid)
+	}
 }
 
-// rebuild adds a path to tree, unless it is a foreign or large file, and returns the bytes that it has read.
-func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int64 {
+// rebuild adds a path to tree, unless it is a foreign or large file, and returns the bytes that it has read. isKnown is
+// false if it has added anything that the sender may not have.
+func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) (read int64, isKnown bool) {
 	p, info, err := a.target.Find(at)
 	if err != nil {
-		return 0
+		return 0, true
 	}
+	isKnown = a.origins.lists(at)
 	if !info.IsDir() {
-		if v, origin := a.origins.inspect(at, p, info); origin == foreign {
-			return min(v.Size, RereadSizeMax)
+		v, origin := a.origins.inspect(at, p, info)
+		if origin == foreign {
+			return min(v.Size, RereadSizeMax), true
 		}
+		isKnown = isKnown && origin == known
 	}
 
 	// If the sender has recorded a mode or a time for the root, it has probably done so for every entry. The history
 	// knows better.
 	mode, mtime := fs.FileMode(0), time.Time{}
-	if d, known := a.history.deliveryAt(at); known {
+	if d, found := a.history.deliveryAt(at); found {
 		mode = d.Mode
 	} else if a.root.Mode != 0 {
 		mode = info.Mode().Perm()
@@ -116,64 +128,8 @@ func (a *assembly) rebuild(ctx context.Context, tree *build.Tree, at string) int
 		if f, err := p.OpenRead(); err == nil {
 			defer f.Close()
 			_, _ = tree.File(ctx, at, f, mode, mtime)
-			return info.Size()
+			return info.Size(), isKnown
 		}
 	}
-	return 0
-}
-
-// offerRenamed searches the target for files of earlier downloads that have the size of a pending file, and offers them
-// to the node. One offer for each is enough, since the node takes any leaf of the tree from any offer. Hidden files are
-// left alone.
-func (a *assembly) offerRenamed(ctx context.Context, tree []assemble.Entry) error {
-	wanted, compared := make(map[int64]int), make(map[string]int64) // IDs by size; sizes by path
-	for _, e := range a.pending {
-		wanted[e.Size] = e.ID
-		compared[string(e.Path)] = e.Size
-	}
-
-	var offers []assemble.Offer
-	flush := func() error {
-		_, err := a.offer(ctx, offers)
-		for _, o := range offers {
-			o.File.Close()
-		}
-		offers = nil
-		return err
-	}
-
-	budget := 2*len(tree) + strangersMax
-	err := fs.WalkDir(a.target.Top().FS(), ".", func(at string, d fs.DirEntry, err error) error {
-		budget--
-		_, same := a.same[at]
-		switch {
-		case budget < 0:
-			return fs.SkipAll
-		case err != nil || same || at == ".":
-			return nil
-		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") || outfile.IsStage(d.Name())):
-			return fs.SkipDir
-		case !d.Type().IsRegular() || strings.HasPrefix(d.Name(), "."):
-			return nil
-		}
-
-		// Skip a file of an unwanted size, and one that offerOlder has compared with an entry of its size.
-		p, info, err := a.target.Find(at)
-		if err != nil || wanted[info.Size()] == 0 || compared[at] == info.Size() {
-			return nil
-		}
-		_, origin := a.origins.inspect(at, p, info)
-		if origin == foreign {
-			return nil
-		}
-
-		if f, err := p.OpenRead(); err == nil {
-			offers = append(offers, assemble.Offer{ID: wanted[info.Size()], Path: []byte(p.Path()), File: f, Elsewhere: true, Private: a.withholds(origin)})
-		}
-		if len(offers) == assemble.OffersMax {
-			return flush()
-		}
-		return nil
-	})
-	return cmp.Or(err, flush())
+	return 0, isKnown
 }

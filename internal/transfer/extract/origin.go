@@ -19,13 +19,16 @@ type Origin uint8
 const (
 	foreign  Origin = iota // no download has delivered the file. It is compared only with the entry at its path.
 	adopted                // a download has delivered it, with bytes of a foreign file. It is reused, and not served.
-	received               // all its bytes are from the network, or the user has agreed to seed them
+	received               // it has no bytes of a foreign file, unless the user has agreed to seed them
+	known                  // nor any of the node's private blocks, so its sender may have them all. It is matched finely.
 )
 
 // A provenance tells the origins of the files at the target.
 type provenance interface {
 	// inspect returns the version and the origin of a file or link.
 	inspect(at string, p outdir.Place, info fs.FileInfo) (Version, Origin)
+	// lists reports, without reading it, whether the file at a path may be other than foreign.
+	lists(at string) bool
 	// needsSum reports whether an older copy that turns out to be the entry is recorded by its checksum.
 	needsSum(e assemble.Entry, info fs.FileInfo) bool
 }
@@ -45,9 +48,20 @@ func (h byHistory) inspect(at string, p outdir.Place, info fs.FileInfo) (Version
 	return v, h.history.Origins[v.fingerprint()]
 }
 
+func (h byHistory) lists(at string) bool { return h.history.Lists(at) }
+
 func (h byHistory) needsSum(_ assemble.Entry, info fs.FileInfo) bool {
 	return info.Size() <= RereadSizeMax
 }
+
+// byConsent is the provenance of a seed that the user has named.
+type byConsent struct{ byHistory }
+
+func (byConsent) inspect(at string, _ outdir.Place, info fs.FileInfo) (Version, Origin) {
+	return VersionOf(at, info, 0), known
+}
+
+func (byConsent) lists(string) bool { return true }
 
 // byPath is the provenance of a Revision, which knows files by their paths, from the index or from the journal.
 type byPath struct {
@@ -73,26 +87,32 @@ func (b byPath) inspect(at string, p outdir.Place, info fs.FileInfo) (Version, O
 	case v.Sum == 0:
 		return v, foreign
 	case e != nil && e.Version.Sum == v.Sum:
-		return v, originOf(e.Private)
+		return v, originOf(e.Private, e.Unsent)
 	case slices.ContainsFunc(listed, func(l Version) bool { return l.Sum == v.Sum }): // by an interrupted attempt
-		return v, originOf(b.stage.resumesPrivate)
+		return v, originOf(b.stage.resumesPrivate, true)
 	}
 	return v, foreign
 }
+
+func (b byPath) lists(at string) bool { return b.index.entries[at] != nil }
 
 func (byPath) needsSum(e assemble.Entry, info fs.FileInfo) bool {
 	return e.Size == info.Size() || info.Size() <= block.SizeMax
 }
 
-func originOf(private bool) Origin {
-	if private {
+// originOf returns the origin of a delivered file, by the flags of its assemble.Entry.
+func originOf(private, unsent bool) Origin {
+	switch {
+	case private:
 		return adopted
+	case unsent:
+		return received
 	}
-	return received
+	return known
 }
 
 // withholds reports whether the bytes of a file must reach no peer.
-func (u *update) withholds(o Origin) bool { return o != received && !u.o.SeedExisting }
+func (u *update) withholds(o Origin) bool { return o < received && !u.o.SeedExisting }
 
 // written returns the version that a step has left. Its sum is never read from the target, which the user may have
 // changed.

@@ -35,12 +35,15 @@ func Assemble(ctx context.Context, out string, node assemble.Node, first assembl
 
 	return run(t, first.Root, o, Base{}, func(u *update) error {
 		a := &assembly{update: u, node: node, first: first, origins: byHistory{u.history, u.buf}}
+		a.openSeeds()
+		defer a.closeSeeds()
+
 		switch {
 		case o.DryRun:
 			return a.dryRun(ctx)
 		case u.stage.InPlace: // by the options, or since an earlier attempt
 			return a.inPlace(ctx)
-		case u.stage.resumed: // the leaves that its parts hold would never reach the repo otherwise
+		case u.stage.resumed && !u.stage.resumesPrivate: // the leaves that its parts hold would never reach the repo otherwise
 			return a.throughRepo(ctx)
 		}
 		return a.bothAtOnce(ctx)

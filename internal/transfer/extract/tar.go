@@ -15,6 +15,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -116,7 +117,7 @@ func next(tree Archive) (e assemble.Entry, _ error) {
 	case tar.TypeSymlink:
 		e.Type, e.Target = unixfs.TypeSymlink, []byte(h.Linkname)
 	case tar.TypeReg:
-		e.Type, e.Size = unixfs.TypeFile, h.Size
+		e.Type, e.Size, e.Unsent = unixfs.TypeFile, h.Size, h.PAXRecords[adapter.PAXUnsent] != ""
 	default:
 		err = &NameError{Path: h.Name, What: fmt.Sprintf("unsupported entry type %q", h.Typeflag)}
 	}

@@ -185,6 +185,17 @@ func causeOf(err error) error {
 	return err
 }
 
+// ReadAt reads from the file, unless it has changed since it was tracked. Unlike a leaf's, these bytes have no checksum.
+func (f *File) ReadAt(p []byte, offset int64) (int, error) {
+	path, stamp := f.place()
+	file, _, err := openIf(path, func(info fs.FileInfo) bool { return info.Mode().IsRegular() && stampOf(info) == stamp })
+	if err != nil {
+		return 0, &FileError{Path: path, Cause: err}
+	}
+	defer file.Close()
+	return file.ReadAt(p, offset)
+}
+
 // Path returns the file's absolute path.
 func (f *File) Path() string {
 	path, _ := f.place()

@@ -34,6 +34,7 @@ func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.
 }
 
 func (m *Mirror) update(ctx context.Context, sequence uint64, open func(assemble.Options) (assemble.Node, error)) (extract.Result, error) {
+	earlier, _ := cid.Cast([]byte(m.index.Entries["."].Cid)) // there is none after a local change
 	m.doubt(".")
 	for _, d := range extract.StagesIn(m.state) { // the index lacks the changes of an interrupted attempt
 		for at := range extract.StagedPaths(d.Stage) {
@@ -42,7 +43,7 @@ func (m *Mirror) update(ctx context.Context, sequence uint64, open func(assemble
 	}
 
 	known := extract.NewIndex(m.index.Entries)
-	node, err := open(m.jobOptions(known))
+	node, err := open(m.jobOptions(known, earlier))
 	if err != nil {
 		return extract.Result{}, err
 	}
@@ -73,8 +74,8 @@ func (m *Mirror) update(ctx context.Context, sequence uint64, open func(assemble
 }
 
 // jobOptions makes the job skip the unwanted files, and the entries whose CIDs the index still has.
-func (m *Mirror) jobOptions(known *extract.Index) assemble.Options {
-	o := assemble.Options{Update: len(m.index.Entries) > 1, Withheld: known.HasPrivate()}
+func (m *Mirror) jobOptions(known *extract.Index, earlier cid.Cid) assemble.Options {
+	o := assemble.Options{Update: len(m.index.Entries) > 1, Withheld: known.HasPrivate(), Earlier: earlier}
 	o.Has = func(treePath string, c cid.Cid) bool {
 		e := known.Find(treePath)
 		return e != nil && e.Cid == c.KeyString() && e.Type != unixfs.TypeSymlink // the planner needs a link's target

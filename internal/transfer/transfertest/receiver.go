@@ -1,8 +1,10 @@
 package transfertest
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"sync"
 	"testing"
@@ -10,9 +12,11 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 	dssync "github.com/ipfs/go-datastore/sync"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/blockstore"
+	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
@@ -26,8 +30,9 @@ type Receiver struct {
 	jobs         assemble.Jobs
 
 	mu       sync.Mutex
-	Received int // bytes
-	Limit    int // of Received, beyond which the sender is gone; 0 is none
+	Received int            // bytes
+	Limit    int            // of Received, beyond which the sender is gone; 0 is none
+	Older    exchange.Older // the last that a job has offered
 }
 
 // NewReceiver returns a node that fetches from sender.
@@ -48,8 +53,32 @@ func (r *Receiver) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
 	if b, err = r.Sender.Get(ctx, c); err != nil {
 		return b, &inplace.FileError{Cause: inplace.ErrGone}
 	}
-	r.Received += b.Size()
+	r.Received += b.Size() - r.reusable(b)
 	return b, r.jobs.Divert(r.Files).Put(ctx, b)
+}
+
+// reusable stands for the exchange's differences: it returns the bytes of a leaf if an older file has them anywhere.
+func (r *Receiver) reusable(leaf block.Block) int {
+	data, isLeaf := inplace.Payload(leaf)
+	if !isLeaf || r.Older.Size == nil || r.Older.Size(leaf.Cid()) == 0 {
+		return 0
+	}
+	for i, f := range r.Older.Files {
+		if older, _ := io.ReadAll(io.NewSectionReader(f.Data, 0, f.Size)); !bytes.Contains(older, data) {
+			continue
+		}
+		if r.Older.OnUse != nil {
+			r.Older.OnUse(leaf.Cid(), []int{i})
+		}
+		return len(data)
+	}
+	return 0
+}
+
+func (r *Receiver) reuse(older exchange.Older) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.Older = older
 }
 
 // Start opens a job.
@@ -58,7 +87,10 @@ func (r *Receiver) Start(root cid.Cid, o assemble.Options) *assemble.Job {
 		Await:      func(ctx context.Context, c cid.Cid) error { _, err := r.Get(ctx, c); return err },
 		AwaitNodes: func(context.Context) {},
 		Clone:      func(*os.File, int64, block.Block) bool { return false },
-		FetchAll:   func() {}, Flush: func(context.Context) error { return nil }, Announce: func(context.Context, ...cid.Cid) {}, End: func(assemble.Outcome) {}})
+		Reuse:      r.reuse, ReuseFor: func(_ cid.Cid, older exchange.Older) { r.reuse(older) }, Succeed: func(cid.Cid, map[cid.Cid]block.Block) {},
+		Trusts:   func(peer.ID) bool { return true },
+		Unsent:   func(context.Context, cid.Cid) bool { return false },
+		FetchAll: func() {}, Flush: func(context.Context) error { return nil }, Announce: func(context.Context, ...cid.Cid) {}, End: func(assemble.Outcome) {}})
 }
 
 // Open starts a job, and plans its first round.

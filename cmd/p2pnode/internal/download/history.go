@@ -28,24 +28,26 @@ const (
 // another's. Without it, every file there counts as the user's own.
 type historyFile string
 
-// historyOf returns the history of the sender and a folder. A user may download with and without a repo in turns, so
-// the latest of its places counts.
+// historyOf returns the history of the sender and a folder.
 func (d *download) historyOf(dir string) *extract.History {
 	dir, _ = filepath.Abs(dir)
-	if d.histories[dir] != nil {
-		return d.histories[dir]
+	if d.histories[dir] == nil {
+		f, _ := d.latestHistory(dir)
+		d.histories[dir] = f.load()
 	}
+	return d.histories[dir]
+}
 
-	var latest historyFile
-	var saved time.Time
+// latestHistory returns the file of historyOf, if any. A user may download with and without a repo in turns, so the
+// latest of its places counts.
+func (d *download) latestHistory(dir string) (latest historyFile, saved time.Time) {
 	for _, place := range []string{d.UserRepo, historyFolder()} {
 		f := historyIn(place, dir, d.Sender)
 		if info, err := os.Stat(string(f)); place != "" && err == nil && info.ModTime().After(saved) {
 			latest, saved = f, info.ModTime()
 		}
 	}
-	d.histories[dir] = latest.load()
-	return d.histories[dir]
+	return latest, saved
 }
 
 // saveHistories saves the histories that have been read, of which the download has added to one.

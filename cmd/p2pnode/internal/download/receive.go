@@ -2,7 +2,7 @@
 // strategy.go, which asks the node for a tar or for a job. Package extract writes the files.
 //
 // The rest is state that outlasts a command: links from a repo to unfinished stages (stage.go), the histories of
-// destinations (history.go), and the repos of users who have none (temprepo.go).
+// destinations (history.go), by which seed.go finds the last release, and the repos of users who have none (temprepo.go).
 //
 // Invariant: a get resumes from its stage alone, and a lost link or history destroys no file.
 package download
@@ -24,7 +24,7 @@ import (
 // Request is a download to a path.
 type Request struct {
 	// Options reach package extract as they are, except for Cid, History, Progress, Spare and Staging, which
-	// Receive sets. InPlace is a wish, which the strategy may overrule.
+	// Receive sets. Without Seeds it looks for some. InPlace is a wish, which the strategy may overrule.
 	extract.Options
 	Timeout time.Duration // see control.Ref
 
@@ -80,6 +80,9 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 
 	d := &download{Request: q, earlier: earlier, meter: q.StartMeter(), root: q.Ref, link: Stage{repo: q.Repo}}
 	d.histories = make(map[string]*extract.History)
+	if len(d.Seeds) == 0 {
+		d.Seeds = d.findSeeds()
+	}
 	done, err := d.run(ctx)
 	d.meter.End()
 

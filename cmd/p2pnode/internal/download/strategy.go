@@ -8,9 +8,12 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
@@ -19,12 +22,15 @@ import (
 // socket and lets the file system clone, but wastes the tar's first blocks.
 const largeFileMin = 256 << 20
 
+// matchedSizeMin is the size in bytes from which the differences of a single file are worth their round trips.
+const matchedSizeMin = 16 << 10
+
 // run downloads as a tar, or by a job of the node, for which extract.Assemble chooses the strategy. It prefers a tar
 // where nothing speaks against one, since the plan of a job takes longer than the start of a tar.
 func (d *download) run(ctx context.Context) (extract.Result, error) {
 	inPlace := d.InPlace || d.Temporary
 	resumes := slices.ContainsFunc(d.earlier, func(s Stage) bool { return s.isAt(d.Out) })
-	if inPlace || d.DryRun || resumes || extract.HasOlder(d.Out) {
+	if inPlace || d.DryRun || resumes || len(d.Seeds) > 0 || extract.HasOlder(d.Out) {
 		return d.byJobOrTar(ctx, inPlace)
 	}
 
@@ -102,11 +108,28 @@ func (d *download) jobOptions() assemble.Options {
 		mayHaveNodes = false // an update would fetch the file's only block by CID, which cannot resume
 	}
 
-	o := assemble.Options{Update: hasOlder && mayHaveNodes, Sparing: d.DryRun || (d.Existing == extract.Skip && hasOlder)}
-	if d.Temporary && !d.DryRun && !hasOlder {
+	o := assemble.Options{Update: hasOlder && mayHaveNodes, Sender: d.issuer()}
+	o.Sparing = d.DryRun || (d.Existing == extract.Skip && hasOlder) || d.mayBeOneLeaf()
+	if d.Temporary && !d.DryRun && !hasOlder && len(d.Seeds) == 0 {
 		o.Eager = len(extract.StagesIn(d.Out))+len(extract.StagesIn(filepath.Dir(d.Out))) == 0
 	}
 	return o
+}
+
+// mayBeOneLeaf reports whether an older version is a single file in one block. The root must then not be fetched for the
+// plan, since that would leave no differences to fetch.
+func (d *download) mayBeOneLeaf() bool {
+	isOneLeaf := func(s extract.Seed) bool {
+		info, err := os.Stat(s.Path)
+		return err == nil && info.Mode().IsRegular() && info.Size() >= matchedSizeMin && info.Size() <= block.SizeMax
+	}
+	return isOneLeaf(extract.Seed{Path: d.filePath()}) || slices.ContainsFunc(d.Seeds, isOneLeaf)
+}
+
+// issuer returns the peer that has issued the download's ticket, if it has one.
+func (d *download) issuer() peer.ID {
+	id, _ := peer.Decode(d.Sender) // a name is no peer
+	return id
 }
 
 // options returns the request's options for one attempt.
@@ -120,7 +143,9 @@ func (d *download) options(inPlace bool) extract.Options {
 	return o
 }
 
-func (d *download) ref() control.Ref { return control.Ref{Ref: d.Ref, Timeout: d.Timeout} }
+func (d *download) ref() control.Ref {
+	return control.Ref{Ref: d.Ref, Timeout: d.Timeout, Sender: cmp.Or(d.issuer().String(), adapter.Anyone)}
+}
 
 // fitsTwice reports whether the repo and the destination both have room for size bytes.
 func (d *download) fitsTwice(size int64) bool {

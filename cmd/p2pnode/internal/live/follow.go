@@ -219,6 +219,7 @@ func (f *Follower) apply(ctx context.Context, v node.Version) (extract.Result, e
 	defer cancel(nil)
 
 	done, err := f.Mirror.Apply(ctx, v.Sequence, func(o assemble.Options) (assemble.Node, error) {
+		o.Follows = f.Ref
 		job, err := adapter.Of(f.Node).AssembleOnto(ctx, unixfs.Path{Root: v.Cid}, o)
 		if err != nil {
 			return nil, err

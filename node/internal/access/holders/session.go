@@ -123,10 +123,8 @@ func (h *Holders) restrict(s *session) {
 	}
 	h.mu.Unlock()
 
-	// Other holders are asked only after the issuer has answered, or has had its time.
 	if why == nil {
-		mayAsk := func(p peer.ID) bool { return (p == t.Peer.ID || s.issuerAsked.Load()) && h.mayLearnCIDs(p, t) }
-		s.RestrictTo(string(t.scope[:]), mayAsk)
+		s.RestrictTo(string(t.scope[:]), func(p peer.ID) bool { return h.mayAsk(s, p) })
 	} else {
 		s.ended.Store(&why)
 		s.Restrict(func(p peer.ID) bool { return p == t.Peer.ID })
@@ -144,6 +142,12 @@ func (h *Holders) restrict(s *session) {
 		h.mu.Unlock()
 		backoff.Sleep(ctx, lateTime)
 	})
+}
+
+// mayAsk reports whether the session of a valid ticket asks a peer. Other holders are asked only after the issuer has
+// answered, or has had its time.
+func (h *Holders) mayAsk(s *session, p peer.ID) bool {
+	return (p == s.ticket.Peer.ID || s.issuerAsked.Load()) && h.mayLearnCIDs(p, s.ticket)
 }
 
 // keepProving proves the ticket of a session until the session ends or the ticket expires. It proves it to the issuer,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -30,6 +31,7 @@ type getOptions struct {
 	route env.RouteFlags
 
 	replace, noReplace bool
+	seeds              []string
 
 	several bool   // several tickets are fetched, each under its own name
 	dir     string // where a target without -o goes; "" is the current folder
@@ -49,8 +51,9 @@ func getCommand(a *app) *cobra.Command {
 			"Inside a folder, only a file that this sender has delivered, and that is unchanged, is replaced.\n" +
 			"Any other moves aside, as NAME.p2pnode-old.EXT, unless you pass --replace. Symbolic links are\n" +
 			"created if they stay inside OUT; any other is skipped, with exit code 3.\n\n" +
-			"An older copy at OUT supplies the blocks that it has, so only the differences travel. Blocks\n" +
-			"from files that this sender did not send are served to no peer, unless you pass --seed-existing.\n\n" +
+			"Only the differences from an older version travel. That is the copy at OUT, what this sender has last\n" +
+			"delivered beside a new OUT, or the file or folder that --seed names. Your own files at OUT are matched\n" +
+			"only in large pieces, and their bytes are served to no peer unless you pass --seed-existing.\n\n" +
 			"With a repo, the content is stored there and copied to OUT. With --in-place it is written once,\n" +
 			"to OUT; that is the default without a repo, and where two copies would not fit.\n\n" +
 			"Repeating an interrupted command resumes the download, also with a new ticket or a newer version:\n" +
@@ -65,6 +68,13 @@ func getCommand(a *app) *cobra.Command {
 				o.Existing = extract.Replace
 			case o.noReplace:
 				o.Existing = extract.Skip
+			}
+
+			for _, seed := range o.seeds {
+				if _, err := os.Stat(seed); err != nil {
+					return env.Usage("--seed: %v: name an older version of the download", err)
+				}
+				o.Seeds = append(o.Seeds, extract.Seed{Path: seed})
 			}
 
 			args = env.JoinTicket(args)
@@ -96,6 +106,7 @@ func getCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.DryRun, "dry-run", false, "list the changes to OUT without making them")
 	f.BoolVar(&o.replace, "replace", false, "overwrite your own and edited files in OUT, instead of moving them aside")
 	f.BoolVar(&o.noReplace, "no-replace", false, "leave existing files alone, and download only the others")
+	f.StringArrayVar(&o.seeds, "seed", nil, "take bytes from the older version at this `path`, whose content the sender may learn; repeatable")
 	downloadFlags(f, &o.Flags, "if REF itself is a symbolic link, create it")
 	env.TimeoutFlag(f, &o.Timeout)
 	o.route.RegisterPortMapping(f)
