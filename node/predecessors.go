@@ -25,7 +25,7 @@ const (
 	// predecessorsMax bounds the pairs that a session remembers. Further blocks travel whole.
 	predecessorsMax = 1 << 16
 	// differencesRunning is how many blocks of a session are matched at a time.
-	differencesRunning = 16
+	differencesRunning = 64
 )
 
 // predecessors pairs the blocks of a new version with older bytes. Its methods are safe for concurrent use.

@@ -55,6 +55,8 @@ func (a *assembly) openSeeds() {
 		isTarget := os.SameFile(s.Top().Info, a.target.Top().Info) && (s.lone == "" || s.lone == a.target.lone)
 		if isTarget && seed.History == nil {
 			a.origins = byConsent{}
+		}
+		if isTarget && s.lone == a.target.lone {
 			s.Close()
 			continue
 		}

@@ -80,7 +80,9 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 
 	d := &download{Request: q, earlier: earlier, meter: q.StartMeter(), root: q.Ref, link: Stage{repo: q.Repo}}
 	d.histories = make(map[string]*extract.History)
-	if len(d.Seeds) == 0 {
+	if d.DryRun {
+		d.Seeds = nil // it fetches no leaf
+	} else if len(d.Seeds) == 0 {
 		d.Seeds = d.findSeeds()
 	}
 	done, err := d.run(ctx)

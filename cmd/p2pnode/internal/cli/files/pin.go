@@ -68,7 +68,7 @@ func pinUpdateCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:         "update CID REF",
-		Short:       "Replace a pin with a new version, reusing the blocks they share",
+		Short:       "Replace a pin with a new version, fetching only the differences",
 		Args:        cobra.ExactArgs(2),
 		Annotations: env.Writes(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
