@@ -77,7 +77,7 @@ func (n *Node) Copies(ctx context.Context, live string) (Copies, error) {
 
 // WantCopies sets Copies.Wanted of a live share, or with 0 restores its default. The node places no copies itself.
 func (n *Node) WantCopies(ctx context.Context, live string, count int) error {
-	return n.admit(ctx, "want copies", func(ctx context.Context) error {
+	return n.do(ctx, "want copies", func(ctx context.Context) error {
 		if err := checkCopies(count); err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func checkCopies(count int) error {
 // WaitCopies returns when count followers have reported all of a live share's newest version on disk, since that was last
 // published. The error is ErrReplaced once another version is the newest, and ErrNotShared once the share has ended.
 func (n *Node) WaitCopies(ctx context.Context, live string, version cid.Cid, count int) error {
-	return n.admit(ctx, "wait for copies", func(ctx context.Context) error {
+	return n.do(ctx, "wait for copies of "+version.String(), func(ctx context.Context) error {
 		if err := checkCopies(count); err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func (n *Node) countReceipts(ctx context.Context, s share.Share, version cid.Cid
 		return 0, err
 	}
 	if now.Content() != version {
-		return 0, fmt.Errorf("%s: %w", version, ErrReplaced)
+		return 0, ErrReplaced
 	}
 
 	list, err := n.followers.List(ctx, s.Cid)
@@ -142,7 +142,7 @@ func (n *Node) countReceipts(ctx context.Context, s share.Share, version cid.Cid
 // ForgetFollower removes a follower that is away from the Copies of a live share. It keeps its ticket, and is listed again
 // if it returns. The error may be ErrNotFollower or ErrFollowing.
 func (n *Node) ForgetFollower(ctx context.Context, live string, follower peer.ID) error {
-	return n.admit(ctx, "forget follower "+follower.String(), func(ctx context.Context) error {
+	return n.do(ctx, "forget follower "+follower.String(), func(ctx context.Context) error {
 		s, err := n.shares.FindLive(live)
 		if err != nil {
 			return err

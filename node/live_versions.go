@@ -57,7 +57,7 @@ func (n *Node) storesVersion(ctx context.Context, s share.Share, version cid.Cid
 
 // RevertLive publishes one of the LiveVersions again, as the newest. The error is ErrVersionGone unless that is Stored.
 func (n *Node) RevertLive(ctx context.Context, live string, version cid.Cid) error {
-	return n.admit(ctx, "revert to "+version.String(), func(ctx context.Context) error {
+	return n.do(ctx, "revert to "+version.String(), func(ctx context.Context) error {
 		s, err := n.shares.FindLive(live)
 		if err != nil {
 			return err

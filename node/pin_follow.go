@@ -13,6 +13,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/logs"
 	"github.com/p2pnode/p2pnode/node/internal/access"
 	"github.com/p2pnode/p2pnode/node/internal/store/pin"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -209,7 +210,7 @@ func (n *Node) keepMoving(ctx context.Context, key cid.Cid, m *mover) error {
 			if isNew := m.noteResult(err); err == nil {
 				break
 			} else if isNew {
-				n.log.Warn("cannot move a pin to its newest version", "follows", label, "err", err)
+				n.log.Warn("cannot move a pin to its newest version", logs.EventKey, "pin-stuck", "follows", label, "err", err)
 			}
 
 			backoff.Sleep(ctx, pause)

@@ -63,6 +63,9 @@ func ofStorage(s settings) []campaign {
 		needs: append([]need{root(), program("ip", "iproute2")}, programs("git", "sqlite3", "logrotate")...),
 		steps: []step{goTest(campaigns+"folders -timeout 1h -v -run Unattended", s.size("-folders.versions", 40, 1000), s.size("-folders.kills", 2, 20))},
 	}, {
+		name: "atomic", nightly: true, doc: "a reader in a loop through 200 updates of follow --atomic, with kills",
+		steps: []step{goTest("./cmd/p2pnode/internal/cli -timeout 1h -v -run AReaderSeesNoMixture", s.size("-atomic.updates", 12, 200), s.seed("-atomic.seed"))},
+	}, {
 		name: "levels", nightly: true, doc: "disk and heap of live folders level off over 50,000 versions",
 		steps: []step{
 			goTest("./cmd/p2pnode/internal/live -timeout 2h -v -run UsageLevelsOff", s.ifShort("-short"), s.size("-live.versions", 1000, 50_000)).with("TMPDIR=" + s.memory),

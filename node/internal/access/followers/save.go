@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
+	"github.com/p2pnode/p2pnode/internal/base/logs"
 )
 
 const (
@@ -134,7 +135,7 @@ func (b *Book) review(ctx context.Context, ageMax time.Duration) (pending bool) 
 
 		for _, f := range lost {
 			if name, ended := b.o.Share(ctx, key); !ended {
-				b.o.Logger.Warn("lost a follower of a live share", "share", name, "peer", f.Peer, "last_contact", f.Contact)
+				b.o.Logger.Warn("lost a follower of a live share", logs.EventKey, "follower-lost", "share", name, "peer", f.Peer, "last_contact", f.Contact)
 			}
 		}
 		pending = pending || connected

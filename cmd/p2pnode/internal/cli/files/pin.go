@@ -30,7 +30,8 @@ func pinAddCommand(a *app) *cobra.Command {
 			"remainder: the repo keeps the received blocks for 7 days (see \"p2pnode downloads\").\n\n" +
 			"Private content, such as a share or what came by ticket, stays private. Any other pin is public,\n" +
 			"and fails at a link to private content unless a peer sends those bytes in public.\n" +
-			"--with-private publishes in both cases.\n\n" +
+			"--with-private publishes in both cases. REF may be a ticket; a live one gives a pin of its newest\n" +
+			"version, which stays at that version.\n\n" +
 			"With --follow, REF is /ipns/NAME or a live ticket, and the daemon moves the pin to each new\n" +
 			"version. The content of a ticket stays private. A version that does not fit is not fetched:\n" +
 			"the pin waits for room, and \"p2pnode pin ls\" shows it as behind.",
@@ -45,10 +46,14 @@ func pinAddCommand(a *app) *cobra.Command {
 					if follow {
 						return b.PinNewest(ctx, control.Ref{Ref: ref, Timeout: timeout}, name, progress)
 					}
-					if withPrivate {
-						return b.PinWithPrivate(ctx, control.Ref{Ref: ref, Timeout: timeout}, name, progress)
+					content, err := a.contentOf(ctx, b, ref)
+					if err != nil {
+						return control.Pin{}, err
 					}
-					return b.Pin(ctx, control.Ref{Ref: ref, Timeout: timeout}, name, progress)
+					if withPrivate {
+						return b.PinWithPrivate(ctx, control.Ref{Ref: content, Timeout: timeout}, name, progress)
+					}
+					return b.Pin(ctx, control.Ref{Ref: content, Timeout: timeout}, name, progress)
 				})
 			})
 			if err != nil {
@@ -64,6 +69,23 @@ func pinAddCommand(a *app) *cobra.Command {
 	return cmd
 }
 
+// contentOf opens a ticket, and returns the path that it stands for now. Any other reference stays as it is.
+func (a *app) contentOf(ctx context.Context, b *env.Backend, ref string) (string, error) {
+	if !isTicket(ref) {
+		return ref, nil
+	}
+	text, err := a.Ticket(ref)
+	if err != nil {
+		return "", err
+	}
+	t, below, err := env.ParseTicket(text)
+	if err != nil {
+		return "", err
+	}
+	s, err := b.OpenTicket(ctx, t.String())
+	return env.Narrow(s, below).Cid, err
+}
+
 func pinUpdateCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -73,7 +95,11 @@ func pinUpdateCommand(a *app) *cobra.Command {
 		Annotations: env.Writes(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			err := a.pin(func(progress func(control.Progress)) (control.Pin, error) {
-				return b.UpdatePin(ctx, args[0], control.Ref{Ref: args[1], Timeout: timeout}, progress)
+				content, err := a.contentOf(ctx, b, args[1])
+				if err != nil {
+					return control.Pin{}, err
+				}
+				return b.UpdatePin(ctx, args[0], control.Ref{Ref: content, Timeout: timeout}, progress)
 			})
 			if err != nil {
 				return err

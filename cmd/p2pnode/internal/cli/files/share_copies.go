@@ -57,7 +57,7 @@ func (a *app) waitCopies(ctx context.Context, b *env.Backend, live, version stri
 	}
 	return &control.Error{
 		Code:    control.CodeTimeout,
-		Message: fmt.Sprintf("wait for copies of %s: fewer than %d have arrived within %s", version, c.count, c.timeout),
+		Message: fmt.Sprintf("wait for %s to confirm %s: too few have done so within %s", env.Count(c.count, "follower"), version, c.timeout),
 		Hint:    "the version is published all the same; check the followers with p2pnode doctor or p2pnode folders ls there, and repeat the command",
 	}
 }

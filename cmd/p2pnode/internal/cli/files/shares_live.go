@@ -29,6 +29,9 @@ func sharesVersionsCommand(a *app) *cobra.Command {
 		Annotations: env.Reads(),
 		RunE: a.onLiveShare(func(ctx context.Context, b *env.Backend, s control.Share, _ []string) error {
 			return env.PrintEach(a.Env, b.LiveVersions(ctx, s.Live), func(v control.LiveVersion) error {
+				if a.Quiet {
+					return a.Item(v, v.Cid)
+				}
 				fields := []string{v.Cid, "newest"}
 				if !v.Replaced.IsZero() {
 					fields[1] = "until " + v.Replaced.Local().Format(time.DateTime)
