@@ -78,6 +78,17 @@ func (f *following) countBehind() (count int) {
 	return count
 }
 
+// LegibleFollowingPins returns those of FollowingPins that can be read. It waits for no write, which a stalled disk may hold up.
+func (n adapterAPI) LegibleFollowingPins(ctx context.Context) (pins []FollowingPin) {
+	_ = n.admit(ctx, "list following pins", func(ctx context.Context) error { // a closed node has none
+		for _, f := range n.following.pins.Legible(ctx) {
+			pins = append(pins, followingPinOf(f, n.following.lagOf(f.Key)))
+		}
+		return nil
+	})
+	return pins
+}
+
 // doctorFollowing describes the following pins that can be read.
 func (n *Node) doctorFollowing(ctx context.Context) (pins []doctor.FollowingPin) {
 	for _, f := range n.following.pins.Legible(ctx) {

@@ -169,7 +169,7 @@ func folderLines(r folders.Report) []string {
 		add("copies", describeCopies(r.Copies, r.CopiesWanted))
 	}
 	for _, f := range r.Followers {
-		add("follower", describeFollower(f))
+		add("follower", describeFollower(f, true))
 	}
 	return lines
 }

@@ -53,7 +53,7 @@ func (a *app) waitCopies(ctx context.Context, b *env.Backend, live, version stri
 
 	copies, _ := b.Copies(ctx, live) // the timeout is the error to report
 	for _, f := range copies.Followers {
-		a.Warn("follower %s", describeFollower(f))
+		a.Warn("follower %s", describeFollower(f, true))
 	}
 	return &control.Error{
 		Code:    control.CodeTimeout,
@@ -62,8 +62,8 @@ func (a *app) waitCopies(ctx context.Context, b *env.Backend, live, version stri
 	}
 }
 
-// describeFollower begins with the follower's ID.
-func describeFollower(f control.Follower) string {
+// describeFollower begins with the follower's ID. Only a node that is online can have lost one.
+func describeFollower(f control.Follower, online bool) string {
 	text := f.Peer + " is behind, at " + f.Version
 	switch {
 	case f.Current && f.Partial:
@@ -80,6 +80,8 @@ func describeFollower(f control.Follower) string {
 		return text
 	case f.Once:
 		return text + "; last run " + contact
+	case !online:
+		return text + "; last contact " + contact
 	}
 	return text + "; lost, last contact " + contact
 }

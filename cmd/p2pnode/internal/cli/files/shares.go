@@ -87,11 +87,11 @@ func (a *app) printShare(ctx context.Context, b *env.Backend, s control.Share, l
 	for _, l := range links {
 		lines = append(lines, linkLines(l)...)
 	}
-	if copies.Wanted > 0 {
+	if copies.Wanted > 0 && b.Online {
 		lines = append(lines, []string{" ", "copies", describeCopies(copies.Have, copies.Wanted)})
 	}
 	for _, f := range copies.Followers {
-		lines = append(lines, []string{" ", "follower", describeFollower(f)})
+		lines = append(lines, []string{" ", "follower", describeFollower(f, b.Online)})
 	}
 	for _, r := range s.Receivers {
 		if r.Done() && slices.ContainsFunc(copies.Followers, func(f control.Follower) bool { return f.Peer == r.Peer }) {

@@ -92,6 +92,7 @@ func (a *app) onLiveShare(f func(context.Context, *env.Backend, control.Share, [
 			func(s control.Share) bool {
 				return s.Cid == ref || s.Series == ref || slices.ContainsFunc(s.Tickets, func(t control.IssuedTicket) bool { return t.ID == ref })
 			},
+			func(s control.Share) bool { return s.Name == ref && s.Live == folder },
 			func(s control.Share) bool { return s.Name == ref || s.Live == folder },
 		} {
 			switch found, err := liveSharesWhere(ctx, b, matches); {

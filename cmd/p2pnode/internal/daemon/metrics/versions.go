@@ -26,11 +26,9 @@ func (v versions) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(prometheus.NewDesc("p2pnode_"+name, help, nil, labels), gauge, float64(value))
 	}
 
-	for p, err := range v.node.FollowingPins(ctx) {
-		if err == nil {
-			send("pin_behind", "1 while a following pin lacks a known version, or follows no more.", oneIf(!p.Behind.IsZero()),
-				prometheus.Labels{"follows": p.Follows, "name": p.Name})
-		}
+	for _, p := range adapter.Of(v.node).LegibleFollowingPins(ctx) {
+		send("pin_behind", "1 while a following pin lacks a known version, or follows no more.", oneIf(!p.Behind.IsZero()),
+			prometheus.Labels{"follows": p.Follows, "name": p.Name})
 	}
 
 	for _, s := range adapter.Of(v.node).LiveShares() {
