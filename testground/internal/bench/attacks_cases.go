@@ -69,10 +69,10 @@ func attackList() []attack {
 	return slices.Concat(list, falseProviders(), flooders(), honest())
 }
 
-// falseProviders returns the attacks on a download by lies about the numbers, parts and slices of leaves. The leaves
+// falseProviders returns the attacks on a download by lies about the numbers, parts, slices and differences of leaves. The leaves
 // are few and large, so that one false reader makes the victim fetch in slices.
 func falseProviders() (list []attack) {
-	for _, kind := range []string{"shift", "spoil", "stub", "forge", "gap", "tease"} {
+	for _, kind := range []string{"shift", "spoil", "stub", "forge", "gap", "tease", "misdescribe", "mispatch"} {
 		list = append(list, attack{
 			name: "8 false providers: " + kind, scenario: "liars", peers: 11, goals: []metric{nobodyElse, blamed},
 			values: map[string]string{"kind": kind, "liars": "8", "chunk": "1048576"},

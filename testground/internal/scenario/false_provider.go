@@ -37,10 +37,16 @@ const (
 	kindForge   = "forge"   // poses as a reader, and sends wrong slices
 	kindGap     = "gap"     // poses as a reader, and sends slices that never reach the victim's tail
 	kindTease   = "tease"   // poses as a reader, announces only tails, and falls silent after one true slice of each pull
+
+	kindMisdescribe = "misdescribe" // describes other leaves than those asked for, to a victim that updates a file
+	kindMispatch    = "mispatch"    // describes truly, and sends wrong patches
 )
 
 func liarKinds() []string {
-	return []string{kindSilent, kindBusy, kindCorrupt, kindMute, kindDrip, kindBomb, kindShift, kindSpoil, kindStub, kindForge, kindGap, kindTease}
+	return []string{
+		kindSilent, kindBusy, kindCorrupt, kindMute, kindDrip, kindBomb, kindShift, kindSpoil, kindStub, kindForge, kindGap, kindTease,
+		kindMisdescribe, kindMispatch,
+	}
 }
 
 const (
@@ -133,6 +139,10 @@ func (c *falseProvider) open(ctx context.Context, s sim.Seat) (sim.Guest, error)
 				c.requested(ctx, v, f)
 			case frame.Resume:
 				c.answer(ctx, v, wanted{channel: f.Channel, number: f.Number, offset: f.Offset})
+			case frame.Describe:
+				c.describe(ctx, v, f)
+			case frame.Fill:
+				c.patch(ctx, v, f)
 			case frame.Pull:
 				c.answer(ctx, v, wanted{channel: f.Channel, number: f.Number, tail: f.Tail})
 			}
@@ -205,7 +215,7 @@ func (c *falseProvider) stream(ctx context.Context, v *victim, id protocol.ID) n
 func (c *falseProvider) say(ctx context.Context, v *victim, frames ...frame.Frame) {
 	queue := v.control
 	switch frames[0].(type) {
-	case frame.Nodes, frame.Index, frame.Block, frame.Part, frame.Slice:
+	case frame.Nodes, frame.Index, frame.Block, frame.Part, frame.Slice, frame.Pieces, frame.Patch:
 		queue = v.data
 	}
 	select {
@@ -247,6 +257,9 @@ func (c *falseProvider) opened(ctx context.Context, v *victim, f frame.Open) {
 	if c.kind == kindBomb {
 		c.bomb(ctx, v, f)
 		return
+	}
+	if liesAboutDeltas(c.kind) {
+		c.say(ctx, v, frame.Features{Deltas: true})
 	}
 	if c.posesAsReader() {
 		f.Credit = 0 // a pushed leaf is not pulled

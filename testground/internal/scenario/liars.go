@@ -17,8 +17,8 @@ import (
 	"github.com/p2pnode/p2pnode/testground/internal/sim"
 )
 
-// liars: some of the peers that claim to have a file are malicious. false_provider.go and false_parts.go have
-// their behaviour.
+// liars: some of the peers that claim to have a file are malicious. false_provider.go, false_parts.go and
+// false_deltas.go have their behaviour.
 var liars = Scenario{
 	Name: "liars", Doc: "one peer fetches among honest and false providers", Peers: 4,
 	TimeMax: 20 * time.Minute,
@@ -82,6 +82,14 @@ func runLiars(ctx context.Context, r *Run) error {
 		}
 	}
 
+	get := func(ctx context.Context) error { return r.get(ctx, reader, root) }
+	if liesAboutDeltas(kind) {
+		get, err = keepOlder(ctx, reader, lie, r.Int("chunk"))
+		if err != nil {
+			return err
+		}
+	}
+
 	for _, i := range r.Net.Rand().Perm(len(peers) - 1) { // shuffled, so that neither side comes first
 		if err := r.Net.Connect(ctx, []sim.Pair{{A: reader, B: peers[1+i]}}); err != nil {
 			return err
@@ -90,7 +98,7 @@ func runLiars(ctx context.Context, r *Run) error {
 	time.Sleep(settleTime)
 
 	began := time.Now()
-	if err := r.get(ctx, reader, root); err != nil {
+	if err := get(ctx); err != nil {
 		return fmt.Errorf("%s fetches %s: %w", reader, root, err)
 	}
 	took := time.Since(began)

@@ -105,10 +105,12 @@ func TestLiars(t *testing.T) {
 	}
 }
 
-// The lies about numbers, parts and slices get no honest peer reported, and wrong bytes are traced to their senders.
+// The lies about numbers, parts, slices and differences get no honest peer reported, and wrong bytes are traced to their senders.
 func TestLiarsAboutPartsOfLeaves(t *testing.T) {
 	testbed.Long(t)
-	for kind, isCaught := range map[string]bool{"shift": false, "spoil": true, "stub": false, "forge": true, "gap": false, "tease": false} {
+	for kind, isCaught := range map[string]bool{
+		"shift": false, "spoil": true, "stub": false, "forge": true, "gap": false, "tease": false, "misdescribe": false, "mispatch": false,
+	} {
 		r, err := play(t, "liars", 11, map[string]string{"liars": "8", "kind": kind, "chunk": "1048576"})
 		if err != nil {
 			t.Errorf("%s: %v", kind, err)
