@@ -50,12 +50,13 @@ type update struct {
 	theirs *blockstore.Mem
 	root   cid.Cid
 	seed   host.Host
+	sender *exchange.Exchange
 }
 
 func newUpdate(t *testing.T, w *world, data []byte) *update {
 	u := &update{world: w, t: t, theirs: blockstore.NewMem(), seed: w.host(20*mbit, 100*mbit)}
 	u.root = must.Get(build.File(w.ctx, u.theirs, bytes.NewReader(data), build.Options{})).Cid
-	w.run(u.seed, exchange.Options{Store: u.theirs, Links: linksOf})
+	u.sender = w.run(u.seed, exchange.Options{Store: u.theirs, Links: linksOf})
 	return u
 }
 

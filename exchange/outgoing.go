@@ -201,9 +201,12 @@ func (x *Exchange) answer(ctx context.Context, a swarm.Serve, i int, leaf []byte
 
 	switch q := a.Questions[i].(type) {
 	case frame.Describe:
-		f := frame.Pieces{Channel: a.Channel, Number: number, Size: len(leaf), Level: q.Level}
+		f := frame.Pieces{Channel: a.Channel, Number: number, Level: q.Level}
 		if fits(q.Spans) {
-			f.Pieces = delta.Describe(leaf, q.Spans, q.Level)
+			f.Size, f.Pieces = len(leaf), delta.Describe(leaf, q.Spans, q.Level)
+		}
+		if q.Draft != (frame.Digest{}) && q.Draft == f.Digest() {
+			f.Pieces = nil
 		}
 		return f, f.EncodedSize()
 	case frame.Fill:

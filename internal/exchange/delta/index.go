@@ -17,6 +17,10 @@ const (
 	// entriesMax is about how many pieces an index holds, at 24 bytes each. Of larger files it holds a sample, and the
 	// other pieces are found beside those.
 	entriesMax = 1 << 20
+	// SmallSize is the size in bytes up to which a leaf is described finely at once, since it may have no intact medium
+	// piece. Its pieces are sought in the smallest files, of up to fineSizeMax bytes in all.
+	SmallSize   = 32 << 10
+	fineSizeMax = 32 << 20
 	// readSize is how many bytes of a file are cut at a time. The pieces at their edges are lost to the index.
 	readSize = 8 << 20
 )
@@ -31,9 +35,9 @@ type File struct {
 
 // Older is the files in which pieces are looked up. It is safe for concurrent use.
 type Older struct {
-	files          []File
-	done           <-chan struct{}
-	coarse, medium func() []entry
+	files   []File
+	done    <-chan struct{}
+	indexes map[frame.Level]func() []entry
 }
 
 // place is an offset in a file.
@@ -54,9 +58,10 @@ func keyOf(p frame.Piece) uint64 { return p.Sum<<24 | uint64(p.Size) }
 
 // NewOlder returns the files, each index of which is built when it is first needed. None is read once done is closed.
 func NewOlder(files []File, done <-chan struct{}) *Older {
-	o := &Older{files: files, done: done}
-	o.coarse = sync.OnceValue(func() []entry { return o.index(frame.Coarse) })
-	o.medium = sync.OnceValue(func() []entry { return o.index(frame.Medium) })
+	o := &Older{files: files, done: done, indexes: make(map[frame.Level]func() []entry)}
+	for level := frame.Coarse; level <= frame.Fine; level++ {
+		o.indexes[level] = sync.OnceValue(func() []entry { return o.index(level) })
+	}
 	return o
 }
 
@@ -67,23 +72,35 @@ func (o *Older) Trusts(id peer.ID) bool {
 
 func (f File) trusts(id peer.ID) bool { return f.Trusts != nil && f.Trusts(id) }
 
-// index reads the files that a level can match, and returns their pieces by key.
-func (o *Older) index(level frame.Level) (list []entry) {
-	var total, largest int64
-	isMatched := func(f File) bool { return level == frame.Coarse || f.Trusts != nil }
-	for _, f := range o.files {
-		if isMatched(f) {
-			total, largest = total+f.Size, max(largest, f.Size)
+// indexedAt lists the files that a level's index has, smallest first, and their bytes.
+func (o *Older) indexedAt(level frame.Level) (files []int, size int64) {
+	for k, f := range o.files {
+		if level == frame.Coarse || f.Trusts != nil {
+			files = append(files, k)
 		}
 	}
+	slices.SortStableFunc(files, func(a, b int) int { return cmp.Compare(o.files[a].Size, o.files[b].Size) })
+
+	for n, k := range files {
+		if level == frame.Fine && size+o.files[k].Size > fineSizeMax {
+			return files[:n], size
+		}
+		size += o.files[k].Size
+	}
+	return files, size
+}
+
+// index reads the files of a level, and returns their pieces by key.
+func (o *Older) index(level frame.Level) (list []entry) {
+	files, size := o.indexedAt(level)
 
 	// The sample goes by the sum, so that it has the same pieces wherever they are.
-	every := uint64(1 + total/int64(reach(level))/entriesMax)
-	buffer := make([]byte, min(largest, readSize))
-	for k, f := range o.files {
-		for at := (place{file: k}); isMatched(f) && at.offset < f.Size; at.offset += readSize {
+	every := uint64(1 + size/int64(reach(level))/entriesMax)
+	buffer := make([]byte, min(size, readSize))
+	for _, k := range files {
+		for at := (place{file: k}); at.offset < o.files[k].Size; at.offset += readSize {
 			for e := range entriesOf(o.read(buffer, at), at, level) {
-				if e.key>>24%every == 0 {
+				if (e.key>>24)%every == 0 {
 					list = append(list, e)
 				}
 			}

@@ -47,7 +47,7 @@ func (o *Older) Match(r Recipe, d Description) (Recipe, error) {
 	r.Size = size
 
 	m := &matcher{Older: o, peer: d.From, level: d.Answer.Level, trusted: make(map[int]bool)}
-	if m.level == frame.Fine {
+	if m.level == frame.Fine && len(r.copies) > 0 {
 		r, rest = adopt(r, rest, m.nearby(r, spans))
 	} else {
 		r, rest = adopt(r, rest, m.indexed)
@@ -98,12 +98,7 @@ func (m *matcher) trusts(file int) bool {
 
 // indexed finds a piece in the level's index. A coarse one may lie in any file, but is best taken from one that trusts the peer.
 func (m *matcher) indexed(p described) (from place, ok bool) {
-	index := m.medium
-	if m.level == frame.Coarse {
-		index = m.coarse
-	}
-
-	for at := range lookUp(index(), p.piece) {
+	for at := range lookUp(m.indexes[m.level](), p.piece) {
 		if m.trusts(at.file) {
 			return at, true
 		}
@@ -112,8 +107,8 @@ func (m *matcher) indexed(p described) (from place, ok bool) {
 	return from, ok
 }
 
-// nearby returns a function that finds pieces among the older bytes beside the known ones. An index of all fine pieces
-// would take a tenth of the files' size.
+// nearby returns a function that finds pieces among the older bytes beside the known ones. An index of the fine pieces
+// of large files would take a tenth of their size.
 func (m *matcher) nearby(r Recipe, spans []frame.Span) func(described) (place, bool) {
 	places := make(map[uint64]place)
 	for _, s := range spans {

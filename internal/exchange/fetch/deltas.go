@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"slices"
+	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -28,6 +29,10 @@ const (
 	knownShareMin = 16
 	// fastRate is the rate in bytes/s from which a source sends bytes sooner than they are described and matched.
 	fastRate = 50e6
+	// crowdLeavesMin is the size of a DAG from which a seed may leave its differences to a crowd, which takes more round trips.
+	crowdLeavesMin = 8
+	// deltaTime is how long a source may take to compute an answer.
+	deltaTime = time.Second
 	// breaksMax is how often a leaf's patch may break off with its channel.
 	breaksMax = 2
 )
@@ -55,8 +60,10 @@ type patch struct {
 	recipe delta.Recipe
 	level  frame.Level // of its last description; 0 before the first
 	from   peer.ID     // of the last answer
-	isBusy bool        // the driver is matching or building
-	rounds int         // that have had their answer
+	// draft is the next description, from a peer that is not trusted. It is matched only once a trusted one confirms it.
+	draft  *frame.Pieces
+	isBusy bool // the driver is matching or building
+	rounds int  // that have had their answer
 	breaks int
 }
 
@@ -141,8 +148,8 @@ func (d *Download) hasDescriber(leaf int) bool {
 	return slices.ContainsFunc(d.suppliers, func(u *Supplier) bool { return u.canPatch(leaf) && u.isTrusted() })
 }
 
-// offersDelta reports whether the supplier can be asked for the next round of a leaf. Any holder can send a patch, but
-// a description is better taken from a trusted one.
+// offersDelta reports whether the supplier can be asked for the next round of a leaf. Any holder can send a patch, and
+// a leecher a draft, but only a trusted one can confirm that.
 func (u *Supplier) offersDelta(leaf int) bool {
 	d, patches := u.download, u.download.dag.parts.patches
 	switch p := patches[leaf]; {
@@ -153,17 +160,31 @@ func (u *Supplier) offersDelta(leaf int) bool {
 	}
 
 	level, _ := d.nextRound(leaf)
-	return level == 0 || u.isTrusted() || !d.hasDescriber(leaf)
+	return level == 0 || u.isTrusted() || !d.hasDescriber(leaf) || (u.isLeecher && !d.hasDraft(leaf))
+}
+
+func (d *Download) hasDraft(leaf int) bool {
+	p := d.patchOf(leaf)
+	return p != nil && p.draft != nil
+}
+
+// isSpared reports whether a seed leaves the next round of a leaf to a leecher. Differences do not fill its uplink, so its
+// speed would not send a crowd away. A request that takes long at the leecher still moves to it.
+func (u *Supplier) isSpared(leaf int) bool {
+	d := u.download
+	if u.isLeecher || d.leechers == 0 || !d.suitsDelta(leaf) {
+		return false
+	}
+	return slices.ContainsFunc(d.suppliers, func(o *Supplier) bool {
+		return o.isLeecher && o.source.silence.wasted < deltaTime && o.canPatch(leaf) && o.offersLeaf(leaf)
+	})
 }
 
 // nextRound returns the level and the spans of a leaf's next description. If none is left, they are 0 and the spans to fill.
 func (d *Download) nextRound(leaf int) (frame.Level, []frame.Span) {
 	p := d.patchOf(leaf)
 	if p == nil || p.level == 0 {
-		if d.older().Size(d.dag.leaves[leaf]) < coarseSizeMin && d.hasDescriber(leaf) {
-			return frame.Medium, nil
-		}
-		return frame.Coarse, nil
+		return d.firstLevel(leaf), nil
 	}
 
 	isFast := func(u *Supplier) bool { return u.source.window.Rate >= fastRate && u.canPatch(leaf) }
@@ -175,6 +196,16 @@ func (d *Download) nextRound(leaf int) (frame.Level, []frame.Span) {
 		}
 	}
 	return 0, p.recipe.Lacking()
+}
+
+func (d *Download) firstLevel(leaf int) frame.Level {
+	switch size := d.older().Size(d.dag.leaves[leaf]); {
+	case size >= coarseSizeMin || !d.hasDescriber(leaf):
+		return frame.Coarse
+	case size > delta.SmallSize:
+		return frame.Medium
+	}
+	return frame.Fine
 }
 
 // askForDelta makes a request the next round of its leaf.
@@ -191,7 +222,15 @@ func (s *Scheduler) askForDelta(r *Request) {
 	r.AsPatch, r.size = r.Describe == 0, sizeMin
 	if r.AsPatch {
 		r.size = max(sizeMin, frame.SizeOf(r.Lacking))
+		return
 	}
+
+	u, p := r.from, r.patch
+	if p.draft != nil && p.draft.Level == r.Describe && u.isTrusted() {
+		r.Draft = p.draft.Digest()
+	}
+	isFirstTry := p.rounds == 0 && u.denials[r.Leaf] == 0
+	r.InCrowd = isFirstTry && !u.isLeecher && d.leechers > 0 && len(d.dag.leaves) >= crowdLeavesMin
 }
 
 // Described reports a description, and whether it was wanted.
@@ -202,12 +241,26 @@ func (u *Supplier) Described(answer frame.Pieces) (wasWanted bool) {
 	}
 
 	job, ok := u.endRound(r, answer.EncodedSize())
-	if ok {
-		description := delta.Description{From: u.source.id, Spans: r.Lacking, Answer: answer}
-		u.source.s.Do(Match{Job: job, Older: r.patch.older, Recipe: r.patch.recipe, Description: description})
-		r.patch.level = r.Describe
+	if !ok {
+		return false
 	}
-	return ok
+
+	p := r.patch
+	if !u.isTrusted() && u.download.hasDescriber(r.Leaf) {
+		p.draft, p.isBusy = &answer, false
+		for _, o := range u.download.suppliers {
+			delete(o.barred, r.Leaf) // a seed that has sent us here will confirm it
+		}
+		return true
+	}
+	if r.Draft != (frame.Digest{}) && answer.Size > 0 && len(answer.Pieces) == 0 {
+		answer = *p.draft
+	}
+
+	p.level, p.draft = r.Describe, nil
+	description := delta.Description{From: u.source.id, Spans: r.Lacking, Answer: answer}
+	u.source.s.Do(Match{Job: job, Older: p.older, Recipe: p.recipe, Description: description})
+	return true
 }
 
 // Patched reports a patch, and whether it was wanted.

@@ -38,6 +38,9 @@ func (u *Supplier) timeFor(size int) time.Duration {
 func (u *Supplier) timeToTakeOver(r *Request, n *need) time.Duration {
 	if !r.InSlices {
 		size := u.download.sizeOf(n)
+		if r.patch != nil {
+			size = r.size
+		}
 		took := r.source().RTT() + u.timeFor(size)
 		if !u.source.traits.Near {
 			took = max(took, u.source.s.o.Limit.Takes(size))

@@ -181,6 +181,8 @@ func (r *Request) isTooYoung() bool {
 	switch {
 	case r.isCancelled():
 		return now.Sub(r.cancelledAt) < patience
+	case r.patch != nil: // it costs its source more time to compute than to send
+		return now.Sub(r.since) < deltaTime+src.RTT()
 	case r.InSlices:
 		return r.timeLeft < 2*flow.SliceDelayMin
 	case !r.viaSwarm && !src.isProven():

@@ -66,7 +66,9 @@ func (u *Supplier) dividesUplink() bool {
 }
 
 // canBeAsked reports whether a free leaf can be requested on the supplier's channel.
-func (u *Supplier) canBeAsked(leaf int) bool { return u.offersLeaf(leaf) && u.byLeaf[leaf] == nil }
+func (u *Supplier) canBeAsked(leaf int) bool {
+	return u.offersLeaf(leaf) && u.byLeaf[leaf] == nil && !u.isSpared(leaf)
+}
 
 // awaitedLeaf returns a free leaf of the supplier that a reader has awaited for the given time, or -1.
 func (s *Scheduler) awaitedLeaf(u *Supplier, delay time.Duration) int {

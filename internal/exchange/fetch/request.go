@@ -22,6 +22,8 @@ type Request struct {
 	// Describe, unless 0, asks only for a description of those parts, and AsPatch for them as a patch: see deltas.go.
 	Describe frame.Level
 	AsPatch  bool
+	InCrowd  bool // see frame.Describe
+	Draft    frame.Digest
 	// InSlices asks for the bytes in slices, from the end backwards, each of which can be verified and passed on.
 	InSlices bool
 

@@ -41,7 +41,7 @@ func Decode(buf []byte) (Frame, error) {
 	case typeSlice:
 		f = p.slice()
 	case typeDescribe:
-		f = Describe{p.channel(), p.number(), p.level(), p.spans()}
+		f = p.describe()
 	case typeFill:
 		f = p.fill()
 	case typePieces:

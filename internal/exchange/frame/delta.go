@@ -1,6 +1,7 @@
 package frame
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 
@@ -36,10 +37,10 @@ const (
 	Fine
 )
 
-// SumSize returns the bytes of a piece's sum. A fine piece is compared with few others.
+// SumSize returns the bytes of a piece's sum. A fine piece is compared with fewer others.
 func (l Level) SumSize() int {
 	if l == Fine {
-		return 3
+		return 4
 	}
 	return 5
 }
@@ -50,6 +51,9 @@ type Piece struct {
 	Sum  uint64
 }
 
+// Digest names a description.
+type Digest [16]byte
+
 type (
 	// Describe is a Request for one leaf, which Pieces may answer. Without spans it asks about all of it.
 	Describe struct {
@@ -57,8 +61,12 @@ type (
 		Number  int
 		Level   Level
 		Spans   []Span
+		// InCrowd lets the receiver refuse a leaf that it has lately described to another peer.
+		InCrowd bool
+		// Draft, unless zero, is the Digest of another peer's answer. Pieces without any piece confirm that.
+		Draft Digest
 	}
-	// Pieces describes the spans of a leaf that has Size bytes, in order.
+	// Pieces describes the spans of a leaf that has Size bytes, in order. Size is 0 if they lie beyond it.
 	Pieces struct {
 		Channel      uint32
 		Number, Size int
@@ -80,7 +88,11 @@ type (
 )
 
 func (f Describe) encode(b encoder) encoder {
-	return b.on(typeDescribe, f.Channel).numbers(f.Number, int(f.Level)).spans(f.Spans)
+	b = b.on(typeDescribe, f.Channel).numbers(f.Number, int(f.Level)).spans(f.Spans).flag(f.InCrowd)
+	if f.Draft != (Digest{}) {
+		b = append(b, f.Draft[:]...)
+	}
+	return b
 }
 
 func (f Fill) encode(b encoder) encoder {
@@ -98,8 +110,15 @@ func (f Pieces) encode(b encoder) encoder {
 	return b
 }
 
+// Digest returns the first bytes of the SHA-256 of the frame, with 0 for its channel.
+func (f Pieces) Digest() Digest {
+	f.Channel = 0
+	sum := sha256.Sum256(f.encode(nil))
+	return Digest(sum[:])
+}
+
 // EncodedSize returns about how many bytes the frame has.
-func (f Pieces) EncodedSize() int { return len(f.Pieces) * (2 + f.Level.SumSize()) }
+func (f Pieces) EncodedSize() int { return 12 + len(f.Pieces)*(2+f.Level.SumSize()) }
 
 func (b encoder) spans(list []Span) encoder {
 	ranges := make([]Range, len(list))
@@ -127,6 +146,14 @@ func (p *parser) level() Level {
 		p.Fail(ErrMalformed)
 	}
 	return level
+}
+
+func (p *parser) describe() Describe {
+	f := Describe{Channel: p.channel(), Number: p.number(), Level: p.level(), Spans: p.spans(), InCrowd: p.upTo(1) == 1}
+	if p.Len() > 0 {
+		copy(f.Draft[:], p.bytes(len(f.Draft)))
+	}
+	return f
 }
 
 func (p *parser) fill() Fill {

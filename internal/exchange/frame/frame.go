@@ -15,7 +15,7 @@
 //	0x16 Pull     channel, number, tail
 //	0x17 GotTail  channel, number, tail
 //	0x18 Numbering channel, 32 bytes of hash
-//	0x19 Describe channel, number, level, spans
+//	0x19 Describe channel, number, level, spans, flags (1 in a crowd), 0 or 16 bytes of a draft
 //	0x1a Fill     channel, number, spans
 //	0x1b Lost     channel, ranges
 //	0x20 Nodes    channel, items to the end of the frame: 2×length, bytes, of a node,

@@ -54,7 +54,7 @@ func (l *link) Request(r *fetch.Request) {
 	var f frame.Frame
 	switch {
 	case r.Describe != 0:
-		f = frame.Describe{Channel: l.mine.number, Number: r.Leaf, Level: r.Describe, Spans: r.Lacking}
+		f = frame.Describe{Channel: l.mine.number, Number: r.Leaf, Level: r.Describe, Spans: r.Lacking, InCrowd: r.InCrowd, Draft: r.Draft}
 	case r.AsPatch:
 		f = frame.Fill{Channel: l.mine.number, Number: r.Leaf, Spans: r.Lacking}
 	case r.InSlices:

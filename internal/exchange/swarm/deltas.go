@@ -1,11 +1,17 @@
 package swarm
 
 import (
+	"slices"
+	"time"
+
 	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
 )
 
 // This file carries the descriptions and patches by which only the differences of a leaf travel, in both directions.
+
+// describedTime is how long after its description a peer is expected to have a leaf, and to pass it on.
+const describedTime = 5 * time.Second
 
 // handleQuestion queues a Describe or a Fill for a leaf, or answers with a Miss. It returns false if the DAG has no such leaf.
 func (m *Machine) handleQuestion(l *link, leaf int, question frame.Frame) bool {
@@ -20,11 +26,28 @@ func (m *Machine) handleQuestion(l *link, leaf int, question frame.Frame) bool {
 		m.miss(l, frame.MissChoked, []int{leaf})
 	case isFill:
 		l.queue.AddPatch(leaf, frame.SizeOf(fill.Spans), fill)
+	case m.isLeftToCrowd(l, question.(frame.Describe)):
+		m.miss(l, frame.MissElsewhere, []int{leaf})
 	default:
 		l.queue.AddDescription(leaf, question)
 	}
 	m.uploads.Requested()
 	return true
+}
+
+// isLeftToCrowd reports whether a peer should await a leaf at another, to which it is being sent. If not, it notes that
+// it is sent to this one. Descriptions are too quick to queue up, so the uplink's rules never see their crowd.
+func (m *Machine) isLeftToCrowd(l *link, f frame.Describe) bool {
+	isSentTo := func(o *link) bool { return o != l && m.Now.Sub(o.theirs.described[f.Number]) < describedTime }
+	if f.InCrowd && slices.ContainsFunc(l.d.links, isSentTo) {
+		return true
+	}
+
+	if l.theirs.described == nil || len(l.theirs.described) >= fetch.QuestionsMax {
+		l.theirs.described = make(map[int]time.Time)
+	}
+	l.theirs.described[f.Number] = m.Now
+	return false
 }
 
 // CarriesDeltas reports whether the peer describes and patches leaves.

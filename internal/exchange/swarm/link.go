@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"slices"
+	"time"
 
 	"github.com/ipfs/go-cid"
 
@@ -51,7 +52,8 @@ type inChannel struct {
 	early  []frame.Range // requested before our answer
 	ending map[int]bool  // cancelled pulls with slices in flight
 
-	numbering *numbering // nil until the peer has stated it
+	described map[int]time.Time // see isLeftToCrowd
+	numbering *numbering        // nil until the peer has stated it
 }
 
 // isPending reports whether the channel waits for the DAG to become known.
