@@ -31,6 +31,8 @@ const (
 	fastRate = 50e6
 	// crowdLeavesMin is the size of a DAG from which a seed may leave its differences to a crowd, which takes more round trips.
 	crowdLeavesMin = 8
+	// crowdWaitsMax is how often it may do so for one leaf.
+	crowdWaitsMax = 3
 	// deltaTime is how long a source may take to compute an answer.
 	deltaTime = time.Second
 	// breaksMax is how often a leaf's patch may break off with its channel.
@@ -229,8 +231,8 @@ func (s *Scheduler) askForDelta(r *Request) {
 	if p.draft != nil && p.draft.Level == r.Describe && u.isTrusted() {
 		r.Draft = p.draft.Digest()
 	}
-	isFirstTry := p.rounds == 0 && u.denials[r.Leaf] == 0
-	r.InCrowd = isFirstTry && !u.isLeecher && d.leechers > 0 && len(d.dag.leaves) >= crowdLeavesMin
+	mayWait := p.draft == nil && u.denials[r.Leaf] < crowdWaitsMax
+	r.InCrowd = mayWait && !u.isLeecher && d.leechers > 0 && len(d.dag.leaves) >= crowdLeavesMin
 }
 
 // Described reports a description, and whether it was wanted.

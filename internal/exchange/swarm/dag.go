@@ -29,12 +29,13 @@ type dag struct {
 	have      leafset.Set // in the store
 	stock     upload.Stock
 
-	links     []*link          // oldest first
-	receivers []*receiverState // oldest first
-	download  *fetch.Download  // nil if the DAG is only served
-	dropped   map[int]bool     // leaves of the download that the store has refused
-	seq       uint64           // of its last Open or download
-	usedAt    time.Time        // the same, or of its last reply
+	links     []*link            // oldest first
+	receivers []*receiverState   // oldest first
+	download  *fetch.Download    // nil if the DAG is only served
+	dropped   map[int]bool       // leaves of the download that the store has refused
+	takers    map[int]firstTaker // by leaf
+	seq       uint64             // of its last Open or download
+	usedAt    time.Time          // the same, or of its last reply
 }
 
 // load is the state of a DAG's current or last Load.

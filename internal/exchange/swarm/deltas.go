@@ -35,18 +35,27 @@ func (m *Machine) handleQuestion(l *link, leaf int, question frame.Frame) bool {
 	return true
 }
 
-// isLeftToCrowd reports whether a peer should await a leaf at another, to which it is being sent. If not, it notes that
-// it is sent to this one. Descriptions are too quick to queue up, so the uplink's rules never see their crowd.
+// firstTaker is the peer that a leaf's differences are sent to first, and when it last asked about them.
+type firstTaker struct {
+	link *link
+	at   time.Time
+}
+
+// isLeftToCrowd reports whether a peer should await a leaf at its first taker, which it becomes if there is none.
+// Descriptions are too quick to queue up, so the uplink's rules never see their crowd. A coarse one costs next to nothing.
 func (m *Machine) isLeftToCrowd(l *link, f frame.Describe) bool {
-	isSentTo := func(o *link) bool { return o != l && m.Now.Sub(o.theirs.described[f.Number]) < describedTime }
-	if f.InCrowd && slices.ContainsFunc(l.d.links, isSentTo) {
-		return true
+	if f.Level == frame.Coarse {
+		return false
+	}
+	d := l.d
+	if first := d.takers[f.Number]; first.link != l && m.Now.Sub(first.at) < describedTime {
+		return f.InCrowd && first.link.theirs.state == channelOpen
 	}
 
-	if l.theirs.described == nil || len(l.theirs.described) >= fetch.QuestionsMax {
-		l.theirs.described = make(map[int]time.Time)
+	if d.takers == nil || len(d.takers) >= fetch.QuestionsMax {
+		d.takers = make(map[int]firstTaker)
 	}
-	l.theirs.described[f.Number] = m.Now
+	d.takers[f.Number] = firstTaker{l, m.Now}
 	return false
 }
 

@@ -2,7 +2,6 @@ package swarm
 
 import (
 	"slices"
-	"time"
 
 	"github.com/ipfs/go-cid"
 
@@ -52,8 +51,7 @@ type inChannel struct {
 	early  []frame.Range // requested before our answer
 	ending map[int]bool  // cancelled pulls with slices in flight
 
-	described map[int]time.Time // see isLeftToCrowd
-	numbering *numbering        // nil until the peer has stated it
+	numbering *numbering // nil until the peer has stated it
 }
 
 // isPending reports whether the channel waits for the DAG to become known.
