@@ -34,6 +34,7 @@ type backend struct {
 	reader  *reader
 	cache   *gateway.BlocksBackend // reads only local blocks
 	service blockservice.BlockService
+	source  func(ctx context.Context) block.Getter // nil if the gateway does not fetch
 	screen  *screen
 	names   namesys.NameSystem
 	types   *lru.Cache[cid.Cid, string]
@@ -81,8 +82,9 @@ func newBackend(source func(ctx context.Context) block.Getter, local *screen, o 
 		return nil, err
 	}
 	return &backend{
-		BlocksBackend: online, reader: newReader(service, local), cache: cache, service: service,
-		screen: local, names: names, types: types, over: over,
+		BlocksBackend: online, reader: newReader(service, local), cache: cache, source: source,
+		service: service,
+		screen:  local, names: names, types: types, over: over,
 	}, nil
 }
 

@@ -1,20 +1,25 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/ipfs/boxo/gateway"
 	"github.com/ipfs/boxo/gateway/assets"
 	boxopath "github.com/ipfs/boxo/path"
 	"github.com/ipfs/go-cid"
+	"golang.org/x/sync/errgroup"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/content/webfile"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -22,7 +27,7 @@ import (
 const (
 	// groupSize is the number of entries under one heading of a long listing.
 	groupSize = 100
-	// foldersMax is how many entries of a listing are checked for being folders. Only local blocks are read for that.
+	// foldersMax is how many entries of a browser's listing are checked for being folders.
 	foldersMax = 10_000
 	// cidPage explains a CID.
 	cidPage = "https://cid.ipfs.tech/#"
@@ -54,12 +59,16 @@ func (f *fetch) list(ctx context.Context, root cid.Cid, p unixfs.Path) {
 	f.folder = at
 }
 
-// listing is the data of a directory's page. Its links are those of boxo's page, except that links by CID also carry
-// the file's name.
+// listing is the data of a directory's page. Its links are those of boxo's page, except that a folder's ends in a slash,
+// the one upwards is relative, and those by CID also carry the file's name.
+//
+// Programs such as rclone and fsspec take each link below the page for an entry, and one with a slash for a folder. So the
+// page has no other: the archive has a form, and the links within the page have no quotes, without which fsspec skips them.
 type listing struct {
 	Title       string
 	Site        bool // of a DNSLink
 	Way         []step
+	Relative    bool   // the links of Way are
 	Up          string // link to the directory above, if it is content too
 	Count, Size string
 	Groups      []group
@@ -86,16 +95,18 @@ func (h *handler) list(w *response, r *http.Request, at string) {
 	f := w.fetch.folder
 	w.fetch.mu.Unlock()
 
+	fail := func(err error) {
+		err = cmp.Or(w.fetch.failure(), err)
+		h.fail(w.client, r, trouble{status: blamed(err), message: err.Error(), cause: err})
+	}
+
 	// The entries are sorted, so all must be read first. An error with a name concerns only that entry, which is still
 	// listed.
 	var links []unixfs.Link
 	size := uint64(0)
 	for l, err := range unixfs.Names(r.Context(), h.backend.reader, f.root) {
 		if err != nil && l.Name == "" {
-			if cause := w.fetch.failure(); cause != nil {
-				err = cause
-			}
-			h.fail(w.client, r, trouble{status: blamed(err), message: err.Error(), cause: err})
+			fail(err)
 			return
 		}
 		if h.backend.screen.hides(r.Context(), f.path, l) {
@@ -105,6 +116,10 @@ func (h *handler) list(w *response, r *http.Request, at string) {
 		size += l.Tsize
 	}
 	webfile.Sort(links)
+	if err := h.markFolders(r, w.fetch, links); err != nil {
+		fail(err)
+		return
+	}
 
 	page := listing{Title: path.Base(f.content), Site: f.site, Size: sizeText(size)}
 	for _, s := range assets.Breadcrumbs(f.content, f.site) {
@@ -115,7 +130,7 @@ func (h *handler) list(w *response, r *http.Request, at string) {
 		page.Way = append(page.Way, step{s.Name, href})
 	}
 	if strings.Count(strings.Trim(f.content, "/"), "/") > 1 { // below the root, "/ipfs/{cid}"
-		page.Up = escape(strings.TrimSuffix(at, "/") + "/..")
+		page.Up = "../"
 	} else {
 		page.Title = "Folder"
 	}
@@ -126,7 +141,7 @@ func (h *handler) list(w *response, r *http.Request, at string) {
 	default:
 		page.Count = thousands(len(links)) + " entries"
 	}
-	page.Groups = h.groups(r, f, at, links)
+	page.Groups = groupsOf(f, at, links)
 	if h.isPrivate() {
 		h.relink(&page, at)
 	}
@@ -136,9 +151,9 @@ func (h *handler) list(w *response, r *http.Request, at string) {
 	w.promise(true)
 }
 
-// groups makes the entries of a listing, and splits more than 2*groupSize of them into groups. A group's heading is the
+// groupsOf makes the entries of a listing, and splits more than 2*groupSize of them into groups. A group's heading is the
 // shortest prefix that distinguishes its first name from the previous group's last.
-func (h *handler) groups(r *http.Request, f folder, at string, links []unixfs.Link) (groups []group) {
+func groupsOf(f folder, at string, links []unixfs.Link) (groups []group) {
 	size := groupSize
 	if len(links) <= 2*groupSize {
 		size = 2 * groupSize
@@ -151,9 +166,12 @@ func (h *handler) groups(r *http.Request, f folder, at string, links []unixfs.Li
 	for i, part := range slices.Collect(slices.Chunk(links, size)) {
 		g := group{ID: fmt.Sprintf("part%d", i+1), Name: beginning(part[0].Name, before)}
 		before = part[len(part)-1].Name
-		for j, l := range part {
+		for _, l := range part {
 			hash := l.Cid.String()
-			e := entry{Name: l.Name, Href: escape(path.Join(at, l.Name)), Size: sizeText(l.Tsize), Folder: i*size+j < foldersMax && h.folder(r.Context(), l.Cid)}
+			e := entry{Name: l.Name, Href: escape(path.Join(at, l.Name)), Size: sizeText(l.Tsize), Folder: l.Type == unixfs.TypeDir}
+			if e.Folder {
+				e.Href += "/"
+			}
 			e.Short = assets.ShortHash(hash)
 			e.Hash = f.gateway + "/ipfs/" + hash + "?filename=" + strings.ReplaceAll(url.QueryEscape(l.Name), "+", "%20")
 			if f.site { // a site's origin serves no other CIDs
@@ -166,13 +184,40 @@ func (h *handler) groups(r *http.Request, f folder, at string, links []unixfs.Li
 	return groups
 }
 
-// folder reports whether the local blocks show that c is a directory.
-func (h *handler) folder(ctx context.Context, c cid.Cid) bool {
-	if c.Type() != cid.DagProtobuf {
-		return false
+// markFolders gives the links to directories their type, which only their first blocks tell. A browser's listing goes by
+// the local blocks, since it loses only an icon. A program would save the page of an unmarked folder as a file, so for it
+// the other blocks are fetched.
+func (h *handler) markFolders(r *http.Request, f *fetch, links []unixfs.Link) error {
+	isBrowser := accepts(r, "text/html")
+	if isBrowser {
+		links = links[:min(len(links), foldersMax)]
 	}
-	b, err := h.local.Get(ctx, c)
-	return err == nil && mayList(b, h.backend.reader.nodes)
+	fetches := !isBrowser && h.backend.source != nil && !f.offline
+
+	// These blocks are not kept in memory, so they do not count against the listing's limit.
+	group, ctx := errgroup.WithContext(r.Context())
+	group.SetLimit(getsMax)
+	source := sync.OnceValue(func() block.Getter { return h.backend.source(ctx) })
+	for i, l := range links {
+		if l.Cid.Type() != cid.DagProtobuf || ctx.Err() != nil {
+			continue
+		}
+		group.Go(func() error {
+			b, err := h.local.Get(ctx, l.Cid)
+			if fetches && errors.Is(err, block.ErrNotFound) {
+				defer f.ask(l.Cid)()
+				if b, err = source().Get(ctx, l.Cid); err != nil {
+					return f.lost(ctx, l.Cid, err)
+				}
+				f.timer.Reset(f.timeout)
+			}
+			if err == nil && mayList(b, h.backend.reader.nodes) {
+				links[i].Type = unixfs.TypeDir
+			}
+			return nil
+		})
+	}
+	return cmp.Or(group.Wait(), context.Cause(r.Context()))
 }
 
 func escape(p string) string { return (&url.URL{Path: p}).String() }

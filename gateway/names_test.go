@@ -109,7 +109,7 @@ func TestDNSLink(t *testing.T) {
 	s.get("/", "Host: example.org").want(t, 200, "Content-Security-Policy").wantBody(t, []byte("site"))
 	s.get("/", "Host: en-my--site-org.ipns.gw.example.com").want(t, 200).wantBody(t, []byte("site"))
 	s.get("/ipns/en.my-site.org/", "Host: gw.example.com").want(t, 301, "Location: http://en-my--site-org.ipns.gw.example.com/")
-	s.get("/", "Host: list.org").want(t, 200).wantText(t, `<a href="/f">f</a>`, `href="https://cid.ipfs.tech/#`+root.Cid().String()+`" target="_blank"`)
+	s.get("/", "Host: list.org").want(t, 200).wantText(t, `<a href="/f/">f</a>`, `href="https://cid.ipfs.tech/#`+root.Cid().String()+`" target="_blank"`)
 	s.get("/", "Host: bare.org").want(t, 400).wantText(t, "no DNSLink record found for bare.org")
 	s.get("/", "Host: bare.org", browser).want(t, 400).wantText(t, "No website at bare.org", "_dnslink.bare.org")
 	s.get("/ipns/unknown.org/").want(t, 502)

@@ -90,7 +90,7 @@ func TestListingLinks(t *testing.T) {
 	root := d.directory(map[string]ipld.Node{"sub dir": d.directory(sub)}).Cid().String()
 	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{})
 	at := "/ipfs/" + root + "/sub dir/"
-	theirs := assets.DirectoryTemplateData{Path: at, Breadcrumbs: assets.Breadcrumbs(at, false), BackLink: at + ".."}
+	theirs := assets.DirectoryTemplateData{Path: at, Breadcrumbs: assets.Breadcrumbs(at, false), BackLink: "../"}
 	for name := range sub {
 		theirs.Listing = append(theirs.Listing, assets.DirectoryItem{Name: name, Path: path.Join(at, name)})
 	}
@@ -120,6 +120,32 @@ func TestListingLinks(t *testing.T) {
 	}
 }
 
+// A program takes each quoted link that is relative, or lies below the page, for an entry, and a final slash for a folder.
+func TestProgramsReadAListing(t *testing.T) {
+	d := newDAG(t)
+	f := d.file([]byte("x"), 100, false)
+	entries := map[string]ipld.Node{"year=2024": d.directory(map[string]ipld.Node{"a": f})}
+	want := []string{"year=2024/"}
+	for i := range 250 {
+		entries[fmt.Sprint(i)] = f
+		want = append(want, fmt.Sprint(i))
+	}
+	at := "/ipfs/" + d.directory(map[string]ipld.Node{"set": d.directory(entries)}).Cid().String() + "/set/"
+
+	s := newSite(t, always(d.memory()), &memory{}, gateway.Options{}) // no block is local
+	var got []string
+	for _, link := range regexp.MustCompile(`<a [^>]*href="([^"]*)"`).FindAllStringSubmatch(string(s.get(at).want(t, 200).body), -1) {
+		if name := strings.TrimPrefix(link[1], at); !strings.HasPrefix(name, "/") && name != "../" {
+			got = append(got, name)
+		}
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		t.Errorf("entries %v, want %v", got, want)
+	}
+}
+
 // TestLongListing has parts that are found by how names begin, in the order of people.
 func TestLongListing(t *testing.T) {
 	d := newDAG(t)
@@ -130,7 +156,7 @@ func TestLongListing(t *testing.T) {
 	}
 	dir := "/ipfs/" + d.shards(entries).Cid().String() + "/"
 	s := newSite(t, always(missing("no peers")), d.memory(), gateway.Options{})
-	a := s.get(dir).want(t, 200).wantText(t, "450 entries", `<a href="#part5">Page 401</a>`, `<h2 id="part5"`)
+	a := s.get(dir).want(t, 200).wantText(t, "450 entries", `<a href=#part5>Page 401</a>`, `<h2 id="part5"`)
 	if text := string(a.body); strings.Index(text, ">Page 9.txt<") > strings.Index(text, ">Page 10.txt<") {
 		t.Error("9 comes after 10")
 	}

@@ -89,7 +89,7 @@ func (h *handler) isPrivate() bool { return h.top != "" }
 // relink makes a private listing link only to its own root. at is the folder's content path.
 func (h *handler) relink(page *listing, at string) {
 	below := strings.FieldsFunc(strings.TrimPrefix(at, h.top), func(c rune) bool { return c == '/' })
-	page.Way, page.Up = nil, ""
+	page.Way, page.Up, page.Relative = nil, "", true
 	for i, name := range below {
 		page.Way = append(page.Way, step{name, "./" + strings.Repeat("../", len(below)-1-i)})
 		page.Up = "../"
@@ -97,7 +97,14 @@ func (h *handler) relink(page *listing, at string) {
 
 	for _, g := range page.Groups {
 		for i, e := range g.Entries {
-			g.Entries[i].Href, g.Entries[i].Hash = "./"+url.PathEscape(e.Name), ""
+			href := url.PathEscape(e.Name)
+			if strings.Contains(href, ":") || strings.HasPrefix(href, "http") { // a browser or fsspec would take it for a URL
+				href = "./" + href
+			}
+			if e.Folder {
+				href += "/"
+			}
+			g.Entries[i].Href, g.Entries[i].Hash = href, ""
 		}
 	}
 }

@@ -86,7 +86,7 @@ func TestPrivateAddressServesItsRoot(t *testing.T) {
 	}
 
 	for address, want := range map[string]string{
-		folder:                        `href="./a%20b"`,
+		folder:                        `href="a%20b/"`,
 		folder + "a%20b/":             `href="./c:d%3F.txt"`,
 		folder + "a%20b/c:d%3F.txt":   "below",
 		folder + "/top.txt":           "0123456789",
