@@ -20,51 +20,6 @@ func List(ctx context.Context, g block.Getter, c cid.Cid) iter.Seq2[Link, error]
 	return list(ctx, g, c, growStat)
 }
 
-// A Describer returns the type, size, mode and time of those entries that it can describe without their blocks.
-// It must be safe for concurrent use.
-type Describer func(ctx context.Context, entries []Link) map[cid.Cid]Link
-
-// ListDescribed is like List, but fetches only the entries that describe leaves out.
-func ListDescribed(ctx context.Context, g block.Getter, c cid.Cid, describe Describer) iter.Seq2[Link, error] {
-	return func(yield func(Link, error) bool) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		grow := func(p place, b block.Block) (grown, error) {
-			described := describe(ctx, unknownEntries(p, b))
-			return growList(p, b, func(child *place) {
-				onlyStat(child)
-				if l, ok := described[child.cid]; ok {
-					l.Name = child.link.Name
-					child.link, child.known = l, true
-				}
-			})
-		}
-		for l, err := range list(ctx, g, c, grow) {
-			if !yield(l, err) {
-				cancel() // the walk waits for describe
-				return
-			}
-		}
-	}
-}
-
-// unknownEntries returns the entries in a directory's block that List would fetch.
-func unknownEntries(p place, b block.Block) (entries []Link) {
-	if p.kind == kindStat {
-		return nil
-	}
-	g, err := growStat(p, b)
-	if err != nil {
-		return nil // the listing reports it
-	}
-	for range g.links {
-		if child, err := g.next(); err == nil && child.kind == kindStat && !child.known {
-			entries = append(entries, child.link)
-		}
-	}
-	return entries
-}
-
 // Names is like List, but does not fetch the entries: only Name, Cid and Tsize are set.
 func Names(ctx context.Context, g block.Getter, c cid.Cid) iter.Seq2[Link, error] {
 	return list(ctx, g, c, growName)
@@ -90,11 +45,7 @@ func list(ctx context.Context, g block.Getter, c cid.Cid, grow func(place, block
 				yield(Link{}, err)
 				return
 			case it.place.link.Name != "":
-				l := it.place.link
-				if it.err == nil {
-					l = it.grown.link
-				}
-				if !yield(l, it.err) {
+				if !yield(it.entryLink(), it.err) {
 					return
 				}
 			case it.err != nil:
@@ -103,6 +54,14 @@ func list(ctx context.Context, g block.Getter, c cid.Cid, grow func(place, block
 			}
 		}
 	}
+}
+
+// entryLink returns the link of an entry: completed from its block, or after an error as its parent has it.
+func (it *item) entryLink() Link {
+	if it.err != nil {
+		return it.place.link
+	}
+	return it.grown.link
 }
 
 // growStat expands a directory for List. Only dag-pb entries are fetched, and of those only the first block.
@@ -114,7 +73,13 @@ func onlyStat(child *place) {
 	child.known = child.cid.Type() != cid.DagProtobuf
 	if child.cid.Type() == cid.Raw {
 		child.link.Type, child.link.Size = TypeFile, child.link.Tsize
+		child.known = child.link.Tsize > 0 || isEmpty(child.cid) // a parent may leave the size out
 	}
+}
+
+func isEmpty(c cid.Cid) bool {
+	_, err := block.Verify(c, nil)
+	return err == nil
 }
 
 // growName expands a directory for Names. No entry is fetched.

@@ -27,10 +27,15 @@ type Piece struct {
 // block but the root, no part of a file that is about as large as its content, and no entry for which skip is true.
 // skip is called by one goroutine at a time. An error ends the sequence.
 func Outline(ctx context.Context, g block.Getter, c cid.Cid, skip func(Entry) bool) iter.Seq2[Piece, error] {
+	return OutlineWith(ctx, g, c, skip, WalkOptions{})
+}
+
+// OutlineWith is Outline with options.
+func OutlineWith(ctx context.Context, g block.Getter, c cid.Cid, skip func(Entry) bool, options WalkOptions) iter.Seq2[Piece, error] {
 	return func(yield func(Piece, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
-		o := WalkOptions{}.walk()
-		o.grow = growOutline(skip)
+		o := options.walk()
+		o.grow = growOutline(o.grow, skip)
 		w := newWalk(ctx, g, rootPlace(c, kindEntry), o)
 		defer w.wg.Wait()
 		defer cancel()
@@ -65,10 +70,10 @@ func pieceOf(it *item) Piece {
 	return p
 }
 
-// growOutline is growUnixFS, except that leaves and skipped entries count as known, so the walk does not fetch them.
-func growOutline(skip func(Entry) bool) func(place, block.Block) (grown, error) {
+// growOutline is grow, except that leaves and skipped entries count as known, so the walk does not fetch them.
+func growOutline(grow func(place, block.Block) (grown, error), skip func(Entry) bool) func(place, block.Block) (grown, error) {
 	return func(p place, b block.Block) (grown, error) {
-		g, err := growUnixFS(p, b)
+		g, err := grow(p, b)
 		next := g.next
 		g.next = func() (place, error) {
 			child, err := next()

@@ -21,14 +21,19 @@ func Resolve(ctx context.Context, g block.Getter, p Path) (Link, error) {
 	if err != nil {
 		return Link{}, err
 	}
-	at := place{cid: l.Cid, kind: kindStat, path: p.String(), to: math.MaxUint64, link: l}
+	return stat(ctx, g, l, p.String())
+}
+
+// stat completes a link from its target's first block. path is for errors.
+func stat(ctx context.Context, g block.Getter, l Link, path string) (Link, error) {
+	at := place{cid: l.Cid, kind: kindStat, path: path, to: math.MaxUint64, link: l}
 	b, err := getBlock(ctx, g, at)
 	if err != nil {
 		return Link{}, err
 	}
 	found, err := growUnixFS(at, b)
 	if err != nil {
-		return Link{}, fmt.Errorf("resolve %s: %w", p, err)
+		return Link{}, fmt.Errorf("resolve %s: %w", path, err)
 	}
 	return found.link, nil
 }

@@ -1,7 +1,7 @@
 // Package unixfs reads UnixFS files and directories from a block.Getter.
 //
 // Use [Open] to read a file, [List] to list a directory, [NewWalker] to read a whole tree, and [Fetch] to get every
-// block of a DAG. [Resolve] follows a [Path]. Package unixfs/build creates the DAGs.
+// block of a DAG. [Resolve] follows a [Path], and [Diff] compares two trees. Package unixfs/build creates the DAGs.
 //
 // All readers share one ordered parallel walk (walk.go), which prefetches blocks across files and directories and
 // delivers them in depth-first order. Its goroutines end with Close or the context. The package reads no clock.

@@ -29,6 +29,8 @@ type WalkOptions struct {
 	WindowBytes  int64  // their total size; default 32 MiB, less under a low memory limit
 	LinksMax     uint64 // links followed in all; default 2^28
 	BytesMax     uint64 // total bytes of files; default 64 TiB
+	// Keeps reports whether to visit the entry at a path below the root. It is called concurrently. Default: all.
+	Keeps func(path string) bool
 }
 
 func (o WalkOptions) walk() walkOptions {
@@ -40,7 +42,37 @@ func (o WalkOptions) walk() walkOptions {
 		w.windowBytes = memsize.Fit(WindowBytesDefault)
 	}
 	w.linksMax = cmp.Or(w.linksMax, LinksMaxDefault)
+	if o.Keeps != nil {
+		w.grow = growKept(o.Keeps)
+	}
 	return w
+}
+
+// growKept is growUnixFS without the entries that keeps refuses. An invalid entry fails its directory.
+func growKept(keeps func(path string) bool) func(place, block.Block) (grown, error) {
+	return func(p place, b block.Block) (grown, error) {
+		g, err := growUnixFS(p, b)
+		if err != nil || g.link.Type != TypeDir {
+			return g, err
+		}
+
+		var kept []place
+		for range g.links {
+			child, err := g.next()
+			if err != nil {
+				return grown{}, err
+			}
+			if child.kind == kindShard || keeps(child.path) {
+				kept = append(kept, child)
+			}
+		}
+		g.links = len(kept)
+		g.next = func() (child place, _ error) {
+			child, kept = kept[0], kept[1:]
+			return child, nil
+		}
+		return g, nil
+	}
 }
 
 // Entry is a file, directory or symlink visited by a Walker.
