@@ -137,6 +137,7 @@ var wrappers = map[string][]string{
 	"github.com/ipld/go-car":              {"internal/content/car"},
 	"go.opentelemetry.io/otel/sdk":        {"cmd/p2pnode/internal/daemon/otlp"},
 	"github.com/aymanbagabas/go-udiff":    {"internal/base/diff"},
+	"github.com/hanwen/go-fuse":           {"internal/transfer/fusefs"},
 	"github.com/huin/goupnp":              {"node/internal/host/nat/portmap"},
 	"github.com/jackpal/go-nat-pmp":       {"node/internal/host/nat/portmap"},
 	"github.com/syndtr/goleveldb":         {"kubo/internal/fsrepo"},
