@@ -5,6 +5,7 @@ import (
 	"bufio"
 	"compress/gzip"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/internal/adapter"
 	"github.com/p2pnode/p2pnode/internal/base/ctxio"
@@ -36,7 +38,22 @@ type Item struct {
 	Route   Route     `json:"route,omitzero"`   // where that ticket works
 	Web     string    `json:"web,omitempty"`    // that ticket's web link, which the share command adds
 
-	Browser BrowserRoute `json:"browser,omitzero"` // that ticket's way for browsers, which the share command adds too
+	Browser BrowserRoute `json:"browser,omitzero"`   // that ticket's way for browsers, which the share command adds too
+	RawName RawText      `json:"raw_name,omitempty"` // Name, if that is not UTF-8
+}
+
+// RawText is a string of any bytes. Its JSON form is base64.
+type RawText string
+
+// MarshalJSON implements json.Marshaler.
+func (t RawText) MarshalJSON() ([]byte, error) { return json.Marshal([]byte(t)) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *RawText) UnmarshalJSON(data []byte) error {
+	var raw []byte
+	err := json.Unmarshal(data, &raw)
+	*t = RawText(raw)
+	return err
 }
 
 // AddOptions configures an add. The zero value pins the content and uses the default profile.
@@ -299,6 +316,10 @@ func itemOf(name string, l unixfs.Link) Item {
 	if l.ModTime.Year() > 9999 { // possible east of Greenwich; JSON cannot encode such a year
 		l.ModTime = l.ModTime.UTC()
 	}
-	return Item{Cid: l.Cid.String(), Name: name, Size: l.Size, Tsize: l.Tsize,
+	it := Item{Cid: l.Cid.String(), Name: name, Size: l.Size, Tsize: l.Tsize,
 		Type: l.Type.String(), Mode: uint32(l.Mode.Perm()), ModTime: l.ModTime}
+	if !utf8.ValidString(name) {
+		it.RawName = RawText(name)
+	}
+	return it
 }

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
@@ -42,6 +43,7 @@ type assembled struct {
 	Unsuitable string         `json:"unsuitable,omitempty"` // the text of an assemble.ErrUnsuitable
 	Round      assemble.Round `json:"round,omitzero"`
 	Same       []bool         `json:"same,omitempty"`
+	Fetched    int64          `json:"fetched,omitempty"` // bytes from the network so far
 }
 
 // someEntries is an item of a step.
@@ -59,6 +61,7 @@ func (c *Client) assemble(ctx context.Context, r Ref, id string, o assemble.Opti
 	if o.Sender != "" {
 		q.Set("sender", o.Sender.String())
 	}
+	addSelection(q, o.Only)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -91,7 +94,12 @@ type remoteJob struct {
 	c    *Client
 	loan *fdpass.Conn
 	id   string
+
+	fetched atomic.Int64 // bytes, at the last step
 }
+
+// Fetched returns the bytes of the blocks that the node has received for the job.
+func (j *remoteJob) Fetched() int64 { return j.fetched.Load() }
 
 func (j *remoteJob) open(ctx context.Context, query url.Values) (*http.Response, error) {
 	loan, id, err := j.c.lend(ctx)
@@ -145,6 +153,10 @@ func (j *remoteJob) step(ctx context.Context, name string, form url.Values) (res
 	if err == nil {
 		defer resp.Body.Close()
 		err = readEvents(resp.Body, on(kindItem, func(some someEntries) { entries = append(entries, some.Entries...) }), &result)
+	}
+
+	if err == nil {
+		j.fetched.Store(result.Fetched)
 	}
 
 	// Errors arrive as text. Restore the two that callers branch on: a lost daemon, and ErrUnsuitable.
@@ -236,7 +248,7 @@ type assembly struct {
 // assemble keeps a job open until its client hangs up. A timeout is left for a step to report, which knows what it
 // was waiting for.
 func (s *server) assemble(ctx context.Context, r *request) (any, error) {
-	ref, o := r.path(), assemble.Options{Update: r.flag("update"), Sparing: r.flag("sparing"), Eager: r.flag("eager"), Sender: r.sender()}
+	ref, o := r.path(), assemble.Options{Update: r.flag("update"), Sparing: r.flag("sparing"), Eager: r.flag("eager"), Sender: r.sender(), Only: r.selection()}
 	loan, err := s.borrow(r.params)
 	if err != nil {
 		return nil, err
@@ -332,6 +344,7 @@ func (s *server) assembleStep(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, a.judge(err)
 	}
+	result.Fetched = a.job.Transfer().Bytes
 	return result, nil
 }
 

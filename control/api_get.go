@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -51,6 +52,12 @@ func (t *Tree) Total() int64 {
 // Cid returns the CID of the root, or "" if the daemon does not say.
 func (t *Tree) Cid() string { return t.Data.resp.Header.Get(cidHeader) }
 
+// Fetched returns the bytes of the blocks that the node has received for the tree, once Next has returned io.EOF.
+func (t *Tree) Fetched() int64 {
+	n, _ := strconv.ParseInt(t.Data.resp.Trailer.Get(fetchedTrailer), 10, 64)
+	return n
+}
+
 // Next advances to the next entry. It returns io.EOF only if the tree is complete.
 func (t *Tree) Next() (*tar.Header, error) {
 	h, err := t.Reader.Next()
@@ -89,6 +96,9 @@ const totalHeader = "P2pnode-Total"
 // cidHeader names the root of a tree.
 const cidHeader = "P2pnode-Cid"
 
+// fetchedTrailer counts the bytes that have come from the network.
+const fetchedTrailer = "P2pnode-Fetched"
+
 // Cat returns length bytes of a file from offset. A negative length reads to the end. A non-empty id lets Watch
 // follow the fetch.
 func (c *Client) Cat(ctx context.Context, r Ref, offset, length int64, id string) (*Data, error) {
@@ -103,7 +113,13 @@ func (c *Client) Cat(ctx context.Context, r Ref, offset, length int64, id string
 
 // Get returns the file or directory at r. A non-empty id lets Watch follow it.
 func (c *Client) Get(ctx context.Context, r Ref, id string) (*Tree, error) {
+	return c.GetOnly(ctx, r, node.Selection{}, id)
+}
+
+// GetOnly is Get for the chosen entries of a directory; see node.Node.GetOnly.
+func (c *Client) GetOnly(ctx context.Context, r Ref, only node.Selection, id string) (*Tree, error) {
 	q := r.query()
+	addSelection(q, only)
 	q.Set("id", id)
 	if r.Sender != "" {
 		q.Set("sender", r.Sender)
@@ -125,12 +141,13 @@ func (c *Client) List(ctx context.Context, r Ref) iter.Seq2[Item, error] {
 // program could extract it as ".".
 func (s *server) get(ctx context.Context, r *request, w *dataWriter) error {
 	ref, usual, sender, marks := r.path(), r.flag("usual-modes"), r.sender(), r.text("sender") != ""
+	only := r.selection()
 	if r.err != nil {
 		return r.err
 	}
 	n, unwatch := s.watched(r)
 	defer unwatch()
-	tree, err := n.Get(ctx, ref)
+	tree, err := n.GetOnly(ctx, ref, only)
 	if err != nil {
 		return err
 	}
@@ -145,6 +162,9 @@ func (s *server) get(ctx context.Context, r *request, w *dataWriter) error {
 	w.w.Header().Set(totalHeader, strconv.FormatUint(max(e.Size, e.Tsize), 10))
 	w.w.Header().Set(cidHeader, e.Cid.String())
 	w.begin(typeTar)
+	defer func() {
+		w.w.Header().Set(http.TrailerPrefix+fetchedTrailer, strconv.FormatInt(tree.Progress().Bytes, 10))
+	}()
 
 	buf := bufio.NewWriterSize(w, bufferSize)
 	defer buf.Flush() // after an error too: the client needs the root to record its download
@@ -256,9 +276,4 @@ func openRange(ctx context.Context, n *node.Node, ref unixfs.Path, offset, lengt
 	}
 	f.LimitReadAhead(catAheadSize)
 	return f, nil
-}
-
-// list sends the entries of a directory.
-func (s *server) list(ctx context.Context, r *request, ref unixfs.Path) (any, error) {
-	return nil, sendEach(r.out, s.node.List(ctx, ref), func(l unixfs.Link) Item { return itemOf(l.Name, l) })
 }

@@ -118,7 +118,11 @@ func (s *server) newest(ctx context.Context, r *request) (any, error) {
 }
 
 func (s *server) follow(ctx context.Context, r *request) (any, error) {
-	return nil, sendEach(r.out, s.node.Follow(ctx, r.text("of")), versionOf)
+	follow := s.node.Follow
+	if r.flag("unheld") {
+		follow = adapter.Of(s.node).FollowUnheld
+	}
+	return nil, sendEach(r.out, follow(ctx, r.text("of")), versionOf)
 }
 
 func (s *server) pinNewest(ctx context.Context, r *request) (any, error) {

@@ -49,6 +49,7 @@ const (
 	CodeFull        Code = 12  // no space left
 	CodeConfig      Code = 13  // invalid configuration
 	CodeStale       Code = 14  // a version of a document that cannot be read or edited here
+	CodeDiffers     Code = 15  // diff has found a difference
 	CodeInterrupted Code = 130 // cancelled by the user
 )
 
@@ -179,6 +180,8 @@ func baseClasses() []class {
 		{CodeNotFound, "the daemon must be running and connected to a member of the document; to list connections: p2pnode peers ls", true, is(replica.ErrEmpty)},
 		{CodeTimeout, "try a longer --timeout", true, is(context.DeadlineExceeded)},
 		{CodeNotFound, "", false, as[*unixfs.NoLinkError]},
+		{CodeNotFound, "p2pnode ls -R lists the paths", false, is(node.ErrNoMatch)},
+		{CodeUsage, "choose an empty or new folder", false, is(node.ErrNotEmpty)},
 		{CodeNotFound, "", false, as[*unixfs.NotDirError]},
 		{CodeNotFound, "to list pins: p2pnode pin ls", false, is(node.ErrNotPinned)},
 		{CodeNotFound, "to list shares: p2pnode shares ls", false, is(node.ErrNotShared)},

@@ -23,7 +23,7 @@ const daemonPause = 250 * time.Millisecond
 // isTransfer reports whether a route takes the parameters wait and resumed, and may be repeated.
 func isTransfer(route string) bool {
 	switch route {
-	case "get", "cat", "ls", "car/export", "pin/add", "pin/update", "doc/open", "progress", routeAssemble, routeOpenTicket:
+	case "get", "cat", "ls", "entry", "diff", "car/export", "pin/add", "pin/update", "doc/open", "progress", routeAssemble, routeOpenTicket:
 		return true
 	}
 	return false
@@ -193,6 +193,7 @@ func (b *resumingBody) Read(p []byte) (int, error) {
 	case err == nil || n > 0: // Data repeats its error
 		return n, nil
 	case err == io.EOF:
+		maps.Copy(b.trailer, b.data.resp.Trailer)
 		setTrailer(b.trailer, nil)
 	default:
 		if err := b.resume(err); err != nil {

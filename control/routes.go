@@ -83,9 +83,14 @@ func (s *server) fileRoutes() []route {
 		{"GET", "in-place", s.events(with((*params).cid, s.inPlace))},
 		{"GET", "room", s.events(s.room)},
 		// api_get.go
-		{"GET", "ls", s.events(with((*params).path, s.list))},
 		{"GET", "get", s.data(s.get)},
 		{"GET", "cat", s.data(s.cat)},
+		// api_browse.go
+		{"GET", "ls", s.events(with((*params).path, s.list))},
+		{"GET", "entry", s.events(with((*params).path, s.entry))},
+		{"GET", "diff", s.events(with((*params).path, s.diff))},
+		// api_mount.go
+		{"POST", "hold", s.events(endless(with((*params).cid, s.hold)))},
 		// api_url.go
 		{"POST", "url", s.events(with((*params).path, s.issueURL))},
 		{"POST", "url/end", s.events(s.endURLs)},

@@ -38,6 +38,10 @@ func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemb
 	if err != nil {
 		return nil, r.abandon(err)
 	}
+	keeps, err := n.selected(ctx, s, link.Cid, o.Only)
+	if err != nil {
+		return nil, r.abandon(err)
+	}
 
 	// The job takes over the download's attempt and the hold on its root, and ends both in End.
 	attempt := n.beginDownload(ctx, s, link.Cid, path)
@@ -46,7 +50,7 @@ func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemb
 
 	return n.assemblies.Open(link.Cid, assemble.Source{
 		Options: o, Life: n.life, Files: n.files, Store: n.access.Guard(n.store), Session: s, Flush: s.flush, Transfer: s.Progress,
-		Await: s.await, AwaitNodes: s.awaitNodes, Describe: describe, Described: described,
+		Await: s.await, AwaitNodes: s.awaitNodes, Describe: describe, Described: described, Keeps: keeps,
 		Clone: func(dst *os.File, offset int64, b block.Block) bool {
 			return n.disk != nil && n.disk.Clone(dst, offset, b)
 		},

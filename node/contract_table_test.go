@@ -96,6 +96,13 @@ var baseMethods = []method{
 	{"node.Node.IsOut", 0, ofDir},
 	{"node.Node.Limits", reports, nil},
 	{"node.Node.List", 0, func(f *fixture) []any { return []any{f.path("sub")} }},
+	{"node.Node.ListTree", 0, func(f *fixture) []any { return []any{f.path("sub")} }},
+	{"node.Node.Stat", 0, ofPath},
+	{"node.Node.Diff", 0, func(f *fixture) []any { return []any{f.path("sub"), f.path("film")} }},
+	{"node.Node.GetOnly", 0, func(f *fixture) []any {
+		return []any{unixfs.Path{Root: f.dir}, node.Selection{Patterns: []string{"film"}}}
+	}},
+	{"node.Node.Mount", mayFail, func(f *fixture) []any { return []any{f.dir.String(), ".", node.MountOptions{}} }}, // that folder is not empty
 	{"node.Node.Local", 0, nil},
 	{"node.Node.NewAdd", 0, with(node.AddOptions{})},
 	{"node.Node.NewImport", 0, nil},

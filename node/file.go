@@ -107,22 +107,32 @@ type Tree struct {
 // Get walks the file or directory at path in depth-first order. A walk that has fetched blocks and is closed
 // before its end leaves a [Download].
 func (n *Node) Get(ctx context.Context, path unixfs.Path) (*Tree, error) {
+	return n.GetOnly(ctx, path, Selection{})
+}
+
+// GetOnly is Get for the chosen entries of a directory, and the directories above them. It fetches no other file's content.
+// The error is ErrNoMatch if there are none.
+func (n *Node) GetOnly(ctx context.Context, path unixfs.Path, only Selection) (*Tree, error) {
 	ctx, r := n.read(ctx)
-	link, err := r.session.resolve(ctx, path, exchange.FetchOptions{OnDemand: true, Eager: true})
+	link, err := r.session.resolve(ctx, path, exchange.FetchOptions{OnDemand: true, Eager: len(only.Patterns) == 0})
+	if err != nil {
+		return nil, r.abandon(err)
+	}
+	keeps, err := n.selected(ctx, r.session, link.Cid, only)
 	if err != nil {
 		return nil, r.abandon(err)
 	}
 
 	// The whole DAG is fetched at once if the store has room for it. A larger one would fill the store ahead of its
 	// reader, and so comes as the walk asks for it.
-	if n.collector.CheckRoom(ctx, int64(min(max(link.Size, link.Tsize), math.MaxInt64)), nil) == nil {
+	if keeps == nil && n.collector.CheckRoom(ctx, int64(min(max(link.Size, link.Tsize), math.MaxInt64)), nil) == nil {
 		r.session.FetchDAG(link.Cid, exchange.FetchOptions{})
 	}
 
 	attempt := n.beginDownload(ctx, r.session, link.Cid, path)
 	r.onClose(func() { attempt.End(assemble.Interrupted) }) // before the hold ends
 	from := r.stream(link.Cid, retain.StreamOptions{Download: n.downloads.Kind()})
-	w := unixfs.NewWalker(ctx, from, link.Cid, unixfs.WalkOptions{})
+	w := unixfs.NewWalker(ctx, from, link.Cid, unixfs.WalkOptions{Keeps: keeps})
 	r.onClose(func() { _ = w.Close() }) // it never fails
 	return &Tree{Walker: w, r: r, path: path, attempt: attempt}, nil
 }

@@ -300,10 +300,7 @@ func (n *Node) List(ctx context.Context, path unixfs.Path) iter.Seq2[unixfs.Link
 	path.Segments = slices.Clone(path.Segments)
 	return admitSeq(ctx, n, func(ctx context.Context, yield func(unixfs.Link, error) bool) {
 		s := n.Session(ctx)
-		link, err := unixfs.Link{}, n.CheckPath(path)
-		if err == nil {
-			link, err = unixfs.Resolve(ctx, s, path)
-		}
+		link, err := n.locate(ctx, s, path)
 		if err != nil {
 			yield(unixfs.Link{}, err)
 			return

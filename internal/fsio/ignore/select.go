@@ -30,3 +30,17 @@ func (o Options) Select(root string) (func(path string, dir bool) bool, error) {
 		return matches(path, dir) || (isJournal && !dir && matches(database, false))
 	}, nil
 }
+
+// A Selection is Options.Select in a form that can be sent to another process. The zero value chooses all.
+type Selection struct {
+	Patterns   []string
+	IgnoreCase bool
+}
+
+// Compile returns the function of Options.Select, or nil if there are no patterns.
+func (s Selection) Compile() (func(path string, dir bool) bool, error) {
+	if len(s.Patterns) == 0 {
+		return nil, nil
+	}
+	return Options{Exclude: s.Patterns, IgnoresCase: func(string) bool { return s.IgnoreCase }}.Select(".")
+}

@@ -126,6 +126,8 @@ type Source struct {
 	// Describe serves a Sparing job. Described is its result for the root, or nil.
 	Describe  unixfs.Describer
 	Described *unixfs.Link
+	// Keeps, unless nil, reports whether Options.Only leaves an entry in the tree.
+	Keeps func(path string) bool
 	// Clone is that of the node's disk.Store.
 	Clone func(dst *os.File, offset int64, b block.Block) bool
 	// FetchNodes makes the Session of an Update fetch all inner nodes, and ask the swarm for the leaves.

@@ -144,7 +144,7 @@ func (j *Job) outline(ctx context.Context) iter.Seq2[unixfs.Piece, error] {
 		only := unixfs.Piece{Entry: &unixfs.Entry{Link: *l}, Cid: l.Cid, Tsize: l.Tsize, Size: l.Size}
 		return func(yield func(unixfs.Piece, error) bool) { yield(only, nil) }
 	}
-	return unixfs.Outline(ctx, reader{j}, j.root, func(e unixfs.Entry) bool { return j.skips(ctx, e) })
+	return unixfs.OutlineWith(ctx, reader{j}, j.root, func(e unixfs.Entry) bool { return j.skips(ctx, e) }, unixfs.WalkOptions{Keeps: j.src.Keeps})
 }
 
 // walk makes a round from one pass over the tree.

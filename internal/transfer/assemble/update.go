@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
 	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -42,6 +43,8 @@ type Options struct {
 	// Follows, a live ticket or a name, has delivered them instead. Earlier is its version that the client has, if known.
 	Follows string
 	Earlier cid.Cid
+	// Only chooses the entries of the tree. The job does not see the others. It does not go with Eager.
+	Only ignore.Selection
 	// Has, unless nil, reports whether the client has an entry and all below it. Such an entry is Held. The references
 	// into the client's files are saved, since later jobs will not see them.
 	Has func(path string, c cid.Cid) bool
@@ -129,7 +132,7 @@ func (j *Job) joinSwarm(ctx context.Context) {
 
 	// FetchAll fetches every block that the store lacks. That would include withheld leaves and skipped files.
 	withholds := j.src.Withheld || j.withholds.Load()
-	skips := j.src.Omits != nil || slices.ContainsFunc(j.tree, func(f *file) bool { return f.stays && !f.same })
+	skips := j.src.Omits != nil || j.src.Keeps != nil || slices.ContainsFunc(j.tree, func(f *file) bool { return f.stays && !f.same })
 	switch {
 	case !withholds && !skips:
 		j.src.FetchAll()

@@ -17,6 +17,7 @@ package extract
 import (
 	"io"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
 	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 )
 
@@ -64,6 +65,12 @@ type Options struct {
 	History func(dir string) *History
 	// Seeds are further older versions, for Assemble.
 	Seeds []Seed
+	// Only is the selection by which the node has narrowed the tree. Files outside it do not count as dropped.
+	Only ignore.Selection
+	// Trash, unless nil, takes the unchanged files that the History lists and the tree lacks.
+	Trash Trash
+	// Compare makes a DryRun report how the target differs from the tree, whatever could be written there.
+	Compare bool
 	// Fault, unless nil, is called between changes to the disk. Tests interrupt a download with it.
 	Fault func() error
 
@@ -79,7 +86,7 @@ type Result struct {
 	New       int    `json:"new"`
 	Replaced  int    `json:"replaced"`
 	Unchanged int    `json:"unchanged"`
-	Deleted   int    `json:"deleted,omitempty"`          // by a Revision
+	Deleted   int    `json:"deleted,omitempty"`          // by a Revision, or see Options.Trash
 	Existing  int    `json:"skipped_existing,omitempty"` // see Skip
 	Skipped   int    `json:"skipped_links,omitempty"`
 	Parts     int    `json:"skipped_parts,omitempty"` // files that another get had not finished
@@ -95,6 +102,9 @@ type Result struct {
 	Unlinked    []string  `json:"unsupported_links,omitempty"` // skipped links that the file system cannot hold
 	Unprotected []string  `json:"lost_attributes,omitempty"`   // replaced without their owner, group or attributes
 	Missing     []string  `json:"missing,omitempty"`           // no source has them; the error says why
+	Dropped     []string  `json:"dropped,omitempty"`           // the sender has delivered them, its tree lacks them, and they have stayed
+	Trashed     []string  `json:"trashed,omitempty"`           // likewise, but they have moved to Trash
+	Trash       string    `json:"trash,omitempty"`             // absolute
 	Plan        []Change  `json:"plan,omitempty"`              // of a dry run
 	Stages      []string  `json:"-"`                           // of other downloads to the folder; absolute
 }

@@ -27,6 +27,7 @@ type Delivery struct {
 	Fingerprint uint64
 	Folder      bool
 	Mode        fs.FileMode // that the sender has recorded, or 0
+	Lone        bool        // it came as a single file, so no tree can drop it
 }
 
 // fingerprint identifies a small file by its checksum, and a large one by its size and times. 0 is unknown.
@@ -57,12 +58,12 @@ func (h *History) delivered(at string, v Version) bool {
 	return h.Pathless && h.Origins[v.fingerprint()] != foreign
 }
 
-// remember adds the files of a finished download to the history.
-func (u *update) remember(steps []Step) {
+// remember adds the files of a finished download to the history. The strays stay in it, for a later deletion.
+func (u *update) remember(steps []Step, strays []stray) {
 	h := u.history
 	old := *h
 	isTree := u.target.lone == "" // a single file says nothing about the rest of its folder
-	if isTree && max(len(h.Origins), len(h.Paths)) > 4*len(steps)+historySpare {
+	if isTree && max(len(h.Origins), len(h.Paths)) > 4*(len(steps)+len(strays))+historySpare {
 		*h = History{}
 	}
 	if !isTree && len(h.Origins) > 4*len(h.Paths)+historySpare {
@@ -75,6 +76,9 @@ func (u *update) remember(steps []Step) {
 		h.Paths = make(map[uint64]Delivery)
 	}
 
+	for _, s := range strays {
+		h.Paths[xxhash.Sum64String(s.at)], _ = old.deliveryAt(s.at)
+	}
 	for _, s := range steps {
 		if !s.Delivers() {
 			continue
@@ -89,7 +93,8 @@ func (u *update) remember(steps []Step) {
 			continue
 		}
 		if u.isSenders(s, v, &old) {
-			h.Paths[xxhash.Sum64String(s.At)] = Delivery{Fingerprint: key, Mode: s.Mode}
+			last, found := old.deliveryAt(s.At)
+			h.Paths[xxhash.Sum64String(s.At)] = Delivery{Fingerprint: key, Mode: s.Mode, Lone: !isTree && (!found || last.Lone)}
 		}
 		if isTree || !h.Pathless { // there an origin would let the sender replace the file's copies
 			h.Origins[key] = max(h.Origins[key], originOf(s.Private, s.Unsent))

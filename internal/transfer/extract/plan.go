@@ -24,6 +24,7 @@ const (
 	keep      Action = "keep"    // see Replace
 	skip      Action = "skip"    // see Skip
 	missing   Action = "missing" // no source has it
+	remove    Action = "delete"  // see Options.Trash
 )
 
 // A Step is an entry, its path on disk, and its action.
@@ -128,11 +129,11 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 		}
 
 		// Omit the links that are unwanted, lead outside the target, or cannot exist on the volume.
-		if s.Type == unixfs.TypeSymlink && !staysInside(treePath, string(s.Target)) {
+		if s.Type == unixfs.TypeSymlink && !o.Compare && !staysInside(treePath, string(s.Target)) {
 			s.Entry = straightened(s.Entry, folders())
 		}
 		switch {
-		case s.At == "" || s.Type != unixfs.TypeSymlink:
+		case s.At == "" || s.Type != unixfs.TypeSymlink || o.Compare:
 		case o.Existing == shelve && !o.Symlinks:
 			s.At = ""
 			notes.Skipped++
@@ -156,7 +157,7 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 			continue
 		}
 		s.action = actionFor(found, o.Existing, s.Missing || s.Held)
-		if s.writes() && parent.action == unchanged {
+		if s.writes() && parent.action == unchanged && !o.Compare {
 			conflicts.add(s.At, d.obstacle(s, parent.Entry))
 		}
 		steps = append(steps, s)

@@ -74,9 +74,7 @@ func (w *writer) delete(at string) error {
 		return err
 	}
 
-	if p.Prefix != "" && reopen(p.Folder, &assemble.Entry{Type: unixfs.TypeDir, Mode: p.Info.Mode().Perm()}) {
-		defer p.Chmod(".", p.Info.Mode())
-	}
+	defer unlock(p)()
 	switch e := w.base.Index.entries[at]; {
 	case info.IsDir():
 		outdir.RemoveFolder(p) // unless it holds foreign files
@@ -85,4 +83,12 @@ func (w *writer) delete(at string) error {
 		return w.vacate(at, p)
 	}
 	return nil
+}
+
+// unlock makes the folder of p writable, if the sender has recorded it as read-only, until restore is called.
+func unlock(p outdir.Place) (restore func()) {
+	if p.Prefix == "" || !reopen(p.Folder, &assemble.Entry{Type: unixfs.TypeDir, Mode: p.Info.Mode().Perm()}) {
+		return func() {}
+	}
+	return func() { _ = p.Chmod(".", p.Info.Mode()) }
 }

@@ -137,20 +137,25 @@ func (u *update) deliver(tree []assemble.Entry) ([]Step, error) {
 	}
 
 	u.report(steps)
+	strays := u.strays(steps)
+	err = u.drop(steps, strays)
 	if u.o.History != nil {
-		u.remember(steps)
+		u.remember(steps, strays)
 	}
-	return steps, nil
+	return steps, err
 }
 
 // rehearse is deliver for a dry run: it reports the plan, and writes nothing.
 func (u *update) rehearse(tree []assemble.Entry) error {
+	if u.o.Compare {
+		return u.contrast(tree)
+	}
 	steps, err := u.plan(tree, &u.done)
 	if err != nil {
 		return err
 	}
 	u.report(steps)
-	return nil
+	return u.drop(steps, u.strays(steps))
 }
 
 // report adds the steps to the result.

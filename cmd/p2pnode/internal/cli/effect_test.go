@@ -41,6 +41,7 @@ func readingLines(folder, head, name string) map[string]string {
 	return map[string]string{
 		"cat": folder + "/file", "ls": folder, "get": folder + " -o got", "car export": folder, "find": folder, "backup": "second",
 		"gc": "--dry-run", "man": "man", "config get": "network", "config explain": "network", "pubsub sub": "topic",
+		"diff": folder + " folder", "mount": folder + " mounted",
 		"key export": "site site.key", "name resolve": name, "shares versions": "folder",
 		"doc get": "notes", "doc at": "notes " + head, "doc log": "notes", "doc export": "notes notes.car", "doc writers": "notes",
 		"doc cat": "notes /file", "doc attachments": "notes", "doc watch": "notes", "doc changes": "notes",
@@ -79,8 +80,11 @@ func TestReadingCommandsLeaveABackupUnchanged(t *testing.T) {
 		if !env.OnlyReads(cmd) && lines[name] == "" {
 			continue
 		}
+		if name == "mount" && !mayMount(t.TempDir()) {
+			continue
+		}
 		limit, want := time.Minute, []control.Code{control.CodeOK, control.CodeUnreachable} // some need a daemon
-		if name == "doc watch" || name == "doc changes" || name == "workspace watch" {
+		if name == "doc watch" || name == "doc changes" || name == "workspace watch" || name == "mount" {
 			limit, want = time.Second, []control.Code{control.CodeOK, control.CodeTimeout}
 		}
 		if out, code := runUntil(t, limit, "--repo saved "+name+" "+lines[name]); !slices.Contains(want, code) {

@@ -29,6 +29,7 @@ func parsedOnly() map[string]string {
 		"p2pnode name resolve example.org":    "asks the DNS",
 		"p2pnode share --live photos":         "never ends",
 		"p2pnode follow TICKET maps":          "never ends",
+		"p2pnode mount TICKET data":           "never ends",
 		"p2pnode receive --web inbox":         "runs for a day",
 		"p2pnode shares forget photos PEER":   "needs a lost follower; see copies.txt",
 		"p2pnode share --live --once --name trip --wait-copies 2 --timeout 30m photos": "waits for followers; see copies.txt",

@@ -102,7 +102,7 @@ func addCommands(root *cobra.Command, a *env.Env) {
 	}
 	section("send", "Send and receive files:", "share", "get", "receive", "follow")
 	section("transfers", "Manage transfers:", "shares", "folders", "downloads", "limit", "ui")
-	section("content", "Publish and read content:", "add", "cat", "ls", "pin", "car", "name", "key")
+	section("content", "Publish and read content:", "add", "cat", "ls", "diff", "mount", "pin", "car", "name", "key")
 	section("documents", "Edit documents together:", "doc", "workspace", "card", "device", "keeper")
 	section("node", "Run a node:", "init", "daemon", "stop", "status", "id", "config", "relay")
 	section("network", "Find peers and content:", "peers", "peering", "find", "provide", "offer", "offers", "pubsub")

@@ -10,15 +10,18 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/ipfs/go-cid"
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 func TestMain(m *testing.M) {
@@ -64,6 +67,8 @@ func TestScript(t *testing.T) {
 			switch cond {
 			case "root":
 				return os.Geteuid() == 0, nil
+			case "fuse":
+				return mayMount(t.TempDir()), nil
 			case "long":
 				return testbed.IsWanted(), nil
 			}
@@ -77,6 +82,20 @@ func TestScript(t *testing.T) {
 			return nil
 		},
 	})
+}
+
+// mayMount reports whether an empty folder can be mounted at dir on Linux.
+func mayMount(dir string) bool {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	n, err := node.Open(ctx, node.Options{Offline: true})
+	if err != nil {
+		return false
+	}
+	defer n.Close()
+	const emptyFolder = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn"
+	err = n.Mount(ctx, emptyFolder, dir, node.MountOptions{OnVersion: func(cid.Cid) { cancel() }})
+	return runtime.GOOS == "linux" && !errors.Is(err, node.ErrNoFUSE)
 }
 
 func exits(ts *testscript.TestScript, _ bool, args []string) {

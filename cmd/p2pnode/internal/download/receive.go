@@ -54,6 +54,13 @@ type Progress interface {
 	End()
 }
 
+// Result describes a download.
+type Result struct {
+	extract.Result
+	Cid     string `json:"cid"`
+	Fetched int64  `json:"fetched"` // bytes of the blocks that have come from the network
+}
+
 // A download is a running Request.
 type download struct {
 	Request
@@ -62,19 +69,20 @@ type download struct {
 	histories map[string]*extract.History // those that it has read, by absolute path
 
 	root       string // the content's CID once the daemon has told it; until then its reference
+	fetched    int64  // bytes
 	link       Stage  // to this download's stage; it has no Path until that exists
 	unsuitable error  // why it has fallen back from a job to a tar; or nil
 }
 
 // Receive runs a download, or resumes an earlier one.
-func Receive(ctx context.Context, q Request) (extract.Result, error) {
+func Receive(ctx context.Context, q Request) (Result, error) {
 	q.Spare = q.Repo
 
 	// Earlier attempts decide whether this one resumes.
 	earlier := AllStages(q.UserRepo)
 	if q.Foreign {
 		if err := checkGiven(q.Out, q.Record); err != nil {
-			return extract.Result{}, err
+			return Result{}, err
 		}
 	}
 
@@ -96,7 +104,7 @@ func Receive(ctx context.Context, q Request) (extract.Result, error) {
 	}
 	d.cleanUp(ctx, err)
 	d.noteStages(done)
-	return done, err
+	return Result{done, d.root, d.fetched}, err
 }
 
 // checkGiven refuses a name that a ticket's issuer has chosen, if it is hidden or exists. An existing folder is

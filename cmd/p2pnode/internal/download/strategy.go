@@ -30,12 +30,12 @@ const matchedSizeMin = 16 << 10
 func (d *download) run(ctx context.Context) (extract.Result, error) {
 	inPlace := d.InPlace || d.Temporary
 	resumes := slices.ContainsFunc(d.earlier, func(s Stage) bool { return s.isAt(d.Out) })
-	if inPlace || d.DryRun || resumes || len(d.Seeds) > 0 || extract.HasOlder(d.Out) {
+	if inPlace || d.DryRun || resumes || len(d.Seeds) > 0 || len(d.Only.Patterns) > 0 || extract.HasOlder(d.Out) {
 		return d.byJobOrTar(ctx, inPlace)
 	}
 
 	// Only the tar's header tells the sizes.
-	tar, err := OpenTar(ctx, d.Client, d.ref(), d.meter)
+	tar, err := OpenTar(ctx, d.Client, d.ref(), d.Only, d.meter)
 	if err != nil {
 		return extract.Result{}, err
 	}
@@ -63,7 +63,7 @@ func (d *download) byJobOrTar(ctx context.Context, inPlace bool) (extract.Result
 
 	d.unsuitable = err
 	d.meter.Show(0, 0)
-	tar, err := OpenTar(ctx, d.Client, d.ref(), d.meter)
+	tar, err := OpenTar(ctx, d.Client, d.ref(), d.Only, d.meter)
 	if err != nil {
 		return extract.Result{}, err
 	}
@@ -73,6 +73,7 @@ func (d *download) byJobOrTar(ctx context.Context, inPlace bool) (extract.Result
 // asTar writes the files of a tar, and closes it.
 func (d *download) asTar(tar *Tar) (extract.Result, error) {
 	defer tar.Close()
+	defer func() { d.fetched += tar.Fetched() }()
 	d.root = cmp.Or(tar.Cid(), d.root)
 	return extract.FromTar(d.Out, tar, d.options(false))
 }
@@ -84,6 +85,9 @@ func (d *download) byJob(ctx context.Context, inPlace bool) (done extract.Result
 
 	// The function is called again if the daemon restarts.
 	err = assemble.Of(d.Client)(ctx, d.ref(), id, d.jobOptions(), d.meter.Show, func(node assemble.Node) error {
+		if job, ok := node.(interface{ Fetched() int64 }); ok {
+			defer func() { d.fetched += job.Fetched() }()
+		}
 		first, err := node.Plan(ctx)
 		if err != nil {
 			return err
@@ -108,9 +112,9 @@ func (d *download) jobOptions() assemble.Options {
 		mayHaveNodes = false // an update would fetch the file's only block by CID, which cannot resume
 	}
 
-	o := assemble.Options{Update: hasOlder && mayHaveNodes, Sender: d.issuer()}
+	o := assemble.Options{Update: hasOlder && mayHaveNodes, Sender: d.issuer(), Only: d.Only}
 	o.Sparing = d.DryRun || (d.Existing == extract.Skip && hasOlder) || d.mayBeOneLeaf()
-	if d.Temporary && !d.DryRun && !hasOlder && len(d.Seeds) == 0 {
+	if d.Temporary && !d.DryRun && !hasOlder && len(d.Seeds) == 0 && len(d.Only.Patterns) == 0 {
 		o.Eager = len(extract.StagesIn(d.Out))+len(extract.StagesIn(filepath.Dir(d.Out))) == 0
 	}
 	return o

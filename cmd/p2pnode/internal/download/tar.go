@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 // A Tar is content that the node sends in order, while a meter shows its peers.
@@ -13,9 +14,9 @@ type Tar struct {
 }
 
 // OpenTar starts the download of a tar, whose progress m shows until Close.
-func OpenTar(ctx context.Context, c *control.Client, ref control.Ref, m Progress) (*Tar, error) {
+func OpenTar(ctx context.Context, c *control.Client, ref control.Ref, only node.Selection, m Progress) (*Tar, error) {
 	id, unwatch := m.Watch(ctx)
-	tree, err := c.Get(ctx, ref, id)
+	tree, err := c.GetOnly(ctx, ref, only, id)
 	if err != nil {
 		unwatch()
 		return nil, err

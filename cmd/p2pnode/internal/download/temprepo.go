@@ -78,6 +78,12 @@ func FollowerRepo(source, dir string) string {
 	return cachedRepo(fmt.Sprintf("live-%x", sum[:10]))
 }
 
+// MountRepo returns the folder that holds the blocks of a mount without a daemon. It expires like a TempRepo.
+func MountRepo(ref, dir string) string {
+	sum := sha256.Sum256([]byte(ref + "\x00" + dir))
+	return cachedRepo(fmt.Sprintf("mount-%x", sum[:10]))
+}
+
 // cachedRepo returns the folder of a disposable repo. Its name ends in the repo format. A repo from before format 3 has
 // none in its name, and is moved there with its key and progress.
 func cachedRepo(name string) string {

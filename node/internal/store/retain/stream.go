@@ -18,6 +18,7 @@ type Stream struct {
 	store    *Store
 	root     cid.Cid
 	download string // see StreamOptions
+	cache    bool   // see StreamOptions
 
 	passed dag.Set // guarded by Store.mu
 }
@@ -27,11 +28,13 @@ type StreamOptions struct {
 	// Download is the kind of the partial root that the reader records for a later attempt. That root keeps the passed
 	// leaves until the storage is full. Default: it records none.
 	Download string
+	// Cache lets eviction remove any leaf, for a reader that may come to any part at any time.
+	Cache bool
 }
 
 // Stream starts to hold the stored blocks below root. The stream must be closed.
 func (s *Store) Stream(root cid.Cid, o StreamOptions) *Stream {
-	r := &Stream{store: s, root: root, download: o.Download}
+	r := &Stream{store: s, root: root, download: o.Download, cache: o.Cache}
 	if block.Check(root) != nil {
 		return r // as in Hold
 	}
@@ -69,7 +72,7 @@ func (r *Stream) Close() {
 func (r *Stream) hasPassed(c cid.Cid) bool {
 	r.store.mu.Lock()
 	defer r.store.mu.Unlock()
-	return r.passed.Has(c)
+	return r.cache || r.passed.Has(c)
 }
 
 // records reports whether a root is the record of the stream's own download.

@@ -39,9 +39,9 @@ func (a *Env) Daemon(ctx context.Context) (*control.Client, error) {
 	return c, err
 }
 
-// open returns a client of the daemon, or of the repo itself when none runs.
+// Open returns a client of the daemon, or of the repo itself when none runs.
 // The caller closes it.
-func (a *Env) open(ctx context.Context) (*Backend, error) {
+func (a *Env) Open(ctx context.Context) (*Backend, error) {
 	dir, err := a.DialableRepo()
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (b *Backend) explain(err error) error {
 
 // With runs f on the daemon, or on the repo opened offline if no daemon runs. It then closes the backend.
 func (a *Env) With(ctx context.Context, f func(*Backend) error) error {
-	b, err := a.open(ctx)
+	b, err := a.Open(ctx)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (b *Backend) Use(f func(*Backend) error) error {
 func (a *Env) Deliver(b *Backend, f func(*Backend) error) error {
 	err := b.explain(f(b))
 	closing := b.Close()
-	if err != nil && !errors.Is(err, ErrLeftOut) {
+	if err != nil && !errors.Is(err, ErrLeftOut) && !errors.Is(err, ErrDiffers) {
 		return errors.Join(err, closing)
 	}
 	if closing != nil && !download.IsTempRepo(b.Repo) {
@@ -127,7 +127,7 @@ func (a *Env) Deliver(b *Backend, f func(*Backend) error) error {
 
 // WithOutput is [Env.With] by the rule of [Env.Deliver].
 func (a *Env) WithOutput(ctx context.Context, f func(*Backend) error) error {
-	b, err := a.open(ctx)
+	b, err := a.Open(ctx)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,11 @@ import (
 // user's. The node joins the ticket's network. With the zero Ticket it joins the user's network, and bootstraps from
 // the daemon if one runs.
 func (a *Env) OpenApart(ctx context.Context, repo string, t ticket.Ticket) (*Backend, error) {
+	return a.OpenCache(ctx, repo, t, 0)
+}
+
+// OpenCache is OpenApart for a repo that evicts blocks beyond storageMax bytes. 0 is no limit.
+func (a *Env) OpenCache(ctx context.Context, repo string, t ticket.Ticket, storageMax int64) (*Backend, error) {
 	dir, err := a.Repo()
 	if err != nil {
 		return nil, err
@@ -32,8 +37,8 @@ func (a *Env) OpenApart(ctx context.Context, repo string, t ticket.Ticket) (*Bac
 	if err != nil {
 		return nil, err
 	}
-	o.Announce, o.StorageMax = nil, 0 // they describe the user's node
-	defer download.RemoveExpired()    // deferred, so that this repo is locked by then and stays
+	o.Announce, o.StorageMax = nil, storageMax // the settings describe the user's node
+	defer download.RemoveExpired()             // deferred, so that this repo is locked by then and stays
 	return openOnline(ctx, temporary(o, repo, t))
 }
 

@@ -149,6 +149,27 @@ func openOnline(ctx context.Context, o node.Options) (*Backend, error) {
 	return b, err
 }
 
+// DaemonFor returns a client of the daemon, or nil if there is none that can open the ticket, which may be zero.
+func (a *Env) DaemonFor(ctx context.Context, t ticket.Ticket) (*Backend, error) {
+	dir, err := a.DialableRepo()
+	switch {
+	case errors.Is(err, node.ErrNoRepo):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case t.Root.Defined():
+		return daemonFor(ctx, dir, t)
+	}
+
+	c, err := control.Dial(ctx, dir)
+	if errors.Is(err, control.ErrNoDaemon) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return &Backend{Client: c, Online: true}, nil
+}
+
 // daemonFor returns a client of the daemon, or nil if there is none, or it is in another network.
 func daemonFor(ctx context.Context, dir string, t ticket.Ticket) (*Backend, error) {
 	c, err := control.Dial(ctx, dir)

@@ -54,3 +54,9 @@ func OnlyReads(cmd *cobra.Command) bool {
 func (a *Env) ReadsBackup(dir string) bool {
 	return a.command != nil && OnlyReads(a.command) && node.IsBackup(dir)
 }
+
+// IsBackup reports whether the repo is a backup, which would become a repo if it were opened outside a command.
+func (a *Env) IsBackup() bool {
+	dir, err := a.Repo()
+	return err == nil && node.IsBackup(dir)
+}

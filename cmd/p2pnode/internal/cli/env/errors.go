@@ -23,7 +23,7 @@ import (
 
 // Exit codes: 0 ok, 1 general, 2 usage, 3 partial, 4 refused, 5 not found,
 // 6 timeout, 7 verification failed, 8 daemon unreachable, 10 no repo, 11 repo
-// locked, 12 no space, 13 invalid configuration, 14 stale version, 130 interrupted. Package control
+// locked, 12 no space, 13 invalid configuration, 14 stale version, 15 differs, 130 interrupted. Package control
 // defines them and classifies the node's errors. This file classifies the errors
 // of the command line itself.
 
@@ -170,6 +170,8 @@ func (a *Env) report(err error) int {
 		return int(control.CodeOK)
 	case errors.Is(err, ErrLeftOut):
 		return int(control.CodePartial)
+	case errors.Is(err, ErrDiffers):
+		return int(control.CodeDiffers)
 	}
 
 	e := a.classify(err)
@@ -190,6 +192,9 @@ func (a *Env) report(err error) int {
 // ErrLeftOut means that a command has finished, except for entries that it has already reported. It only sets the
 // exit code.
 var ErrLeftOut = errors.New("some entries were skipped")
+
+// ErrDiffers means that diff has printed a difference. It only sets the exit code.
+var ErrDiffers = errors.New("the two sides differ")
 
 // ErrSignal is the cause of a context that a signal has ended.
 var ErrSignal = fmt.Errorf("interrupted: %w", context.Canceled)

@@ -28,7 +28,7 @@ func (a *Env) AddFlags(root *cobra.Command) {
 func (a *Env) Begin(cmd *cobra.Command, _ []string) error {
 	a.running, a.command = true, cmd
 	if cmd.Annotations[effectKey] == serves {
-		a.outliveReaders()
+		a.OutliveReaders()
 	}
 	if out := cmd.Flags().Lookup("output"); out != nil {
 		_ = out.Value.Set(config.ExpandHome(out.Value.String())) // a string flag takes any text

@@ -103,9 +103,9 @@ func awaitUntil(done <-chan struct{}, deadline time.Time) {
 	}
 }
 
-// outliveReaders keeps a server running when the reader of its output stalls or ends. A write to a closed standard
+// OutliveReaders keeps a server running when the reader of its output stalls or ends. A write to a closed standard
 // output becomes an error, since service managers take death by SIGPIPE for success.
-func (a *Env) outliveReaders() {
+func (a *Env) OutliveReaders() {
 	catchBrokenPipes()
 	a.outlet.detach(func(messages int) {
 		if a.Notices != nil {

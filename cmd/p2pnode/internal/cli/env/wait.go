@@ -24,7 +24,7 @@ const (
 func addWaitFlags(root *cobra.Command) {
 	defaults := map[string]time.Duration{
 		"get": waitDefault, "cat": waitDefault, "pin add": waitDefault, "pin update": waitDefault, "car export": waitDefault,
-		"doc open": waitDefault, "ls": BriefWait,
+		"doc open": waitDefault, "ls": BriefWait, "diff": BriefWait,
 	}
 	for path, limit := range defaults {
 		if cmd, _, err := root.Find(strings.Fields(path)); err == nil {

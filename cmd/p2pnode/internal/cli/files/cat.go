@@ -17,11 +17,12 @@ func catCommand(a *app) *cobra.Command {
 	var timeout time.Duration
 	offset, length := env.SizeFlag(0), env.SizeFlag(-1)
 	cmd := &cobra.Command{
-		Use:         "cat REF",
-		Short:       "Print a file or a byte range, by CID or ticket",
-		Long:        "Print a file or a byte range of it. " + refHelp,
-		Args:        env.TicketArgs(cobra.ExactArgs(1)),
-		Annotations: env.Reads(),
+		Use:               "cat REF",
+		Short:             "Print a file or a byte range, by CID or ticket",
+		Long:              "Print a file or a byte range of it. " + refHelp,
+		Args:              env.TicketArgs(cobra.ExactArgs(1)),
+		ValidArgsFunction: a.completeRefs(1, cobra.ShellCompDirectiveNoFileComp),
+		Annotations:       env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withRef(cmd.Context(), env.JoinTicket(args)[0], func(b *env.Backend, ref string) error {
 				err := a.cat(cmd.Context(), b, control.Ref{Ref: ref, Timeout: timeout}, int64(offset), int64(length))

@@ -16,5 +16,6 @@ func Commands(e *env.Env) []*cobra.Command {
 	return []*cobra.Command{
 		shareCommand(a), getCommand(a), followCommand(a), sharesCommand(a), downloadsCommand(a), addCommand(a), catCommand(a),
 		urlCommand(a), lsCommand(a), pinCommand(a), carCommand(a), nameCommand(a), keyCommand(a), foldersCommand(a), receiveCommand(a),
+		mountCommand(a), diffCommand(a),
 	}
 }

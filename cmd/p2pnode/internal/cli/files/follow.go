@@ -114,7 +114,7 @@ func (a *app) liveRef(arg string) (ref string, t ticket.Ticket, err error) {
 		return arg, t, nil
 	}
 	if !isTicket(arg) {
-		return "", t, env.Usage("follow %s: not a live ticket or /ipns/NAME; a CID never changes, so use p2pnode get", arg)
+		return "", t, env.Usage("follow %s: not a live ticket or /ipns/NAME; a CID never changes, so use p2pnode get, which has --only too", arg)
 	}
 	if ref, err = a.Ticket(arg); err != nil {
 		return "", t, err

@@ -17,8 +17,11 @@ import (
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/cli/env"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/transfer/assemble"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
+	"github.com/p2pnode/p2pnode/internal/transfer/mirror"
 	"github.com/p2pnode/p2pnode/internal/transfer/naming"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
@@ -30,12 +33,15 @@ type getOptions struct {
 	download.Request
 	route env.RouteFlags
 
-	replace, noReplace bool
-	seeds              []string
+	replace, noReplace, delete bool
+	seeds                      []string
 
 	several bool   // several tickets are fetched, each under its own name
 	dir     string // where a target without -o goes; "" is the current folder
 }
+
+// selects reports whether the download is only a part of its content, which earns no receipt.
+func (o getOptions) selects() bool { return len(o.Only.Patterns) > 0 }
 
 func getCommand(a *app) *cobra.Command {
 	var o getOptions
@@ -54,12 +60,15 @@ func getCommand(a *app) *cobra.Command {
 			"Only the differences from an older version travel. That is the copy at OUT, what this sender has last\n" +
 			"delivered beside a new OUT, or the file or folder that --seed names. Your own files at OUT are matched\n" +
 			"only in large pieces, and their bytes are served to no peer unless you pass --seed-existing.\n\n" +
+			"Files that this sender has delivered to OUT before, and that REF lacks, are named. --delete moves\n" +
+			"them to a trash beside OUT, for 7 days, unless you have edited them.\n\n" +
 			"With a repo, the content is stored there and copied to OUT. With --in-place it is written once,\n" +
 			"to OUT; that is the default without a repo, and where two copies would not fit.\n\n" +
 			"Repeating an interrupted command resumes the download, also with a new ticket or a newer version:\n" +
 			"the finished blocks are kept for 7 days (see \"p2pnode downloads\").",
-		Args:        env.TicketArgs(cobra.ExactArgs(1)),
-		Annotations: env.Reads(),
+		Args:              env.TicketArgs(cobra.ExactArgs(1)),
+		ValidArgsFunction: a.completeRefs(1, cobra.ShellCompDirectiveNoFileComp),
+		Annotations:       env.Reads(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case o.replace && o.noReplace:
@@ -68,6 +77,12 @@ func getCommand(a *app) *cobra.Command {
 				o.Existing = extract.Replace
 			case o.noReplace:
 				o.Existing = extract.Skip
+			}
+			if _, err := o.Only.Compile(); err != nil {
+				return env.Usage("invalid --only: %v", err)
+			}
+			if o.delete {
+				o.Trash = mirror.Trash(download.TrashNotes())
 			}
 
 			for _, seed := range o.seeds {
@@ -107,6 +122,8 @@ func getCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.replace, "replace", false, "overwrite your own and edited files in OUT, instead of moving them aside")
 	f.BoolVar(&o.noReplace, "no-replace", false, "leave existing files alone, and download only the others")
 	f.StringArrayVar(&o.seeds, "seed", nil, "take bytes from the older version at this `path`, whose content the sender may learn; repeatable")
+	f.StringArrayVar(&o.Only.Patterns, "only", nil, "download only paths that match a .gitignore-style `pattern`, such as '*.pdf'; repeatable")
+	f.BoolVar(&o.delete, "delete", false, "move the files that this sender has delivered to OUT, and that REF lacks, to a trash")
 	downloadFlags(f, &o.Flags, "if REF itself is a symbolic link, create it")
 	env.TimeoutFlag(f, &o.Timeout)
 	o.route.RegisterPortMapping(f)
@@ -140,8 +157,8 @@ func (a *app) get(ctx context.Context, b *env.Backend, ref, name string, o getOp
 // getExactly is one attempt of get, which takes the path in ref byte for byte. It writes the content to standard
 // output, or to its destination on disk, and prints the result.
 func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
-	if o.Out == "-" && (o.InPlace || o.DryRun) {
-		return env.Usage("--in-place and --dry-run need a file or folder as the destination: remove the flag, or -o -")
+	if o.Out == "-" && (o.InPlace || o.DryRun || o.delete) {
+		return env.Usage("--in-place, --dry-run and --delete need a file or folder as the destination: remove the flag, or -o -")
 	}
 	if o.Out == "-" {
 		return a.getStream(ctx, b, ref, name, o)
@@ -159,15 +176,20 @@ func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, 
 	q.Name = path.Base(name)
 	q.Named = o.Out != ""
 	q.Began = a.Started
+	if o.selects() { // as in follow
+		q.Only.IgnoreCase = naming.IgnoresCase(outdir.Nearest(out))
+		q.Only.Patterns = ignore.Options{Exclude: o.Only.Patterns, Selects: true, IgnoresCase: naming.IgnoresCase}.Rooted(out).Readings()
+	}
 	q.UserRepo, _ = a.Repo() // a ticket needs none
 	q.StartMeter = func() download.Progress { return a.StartMeter("get").For(b) }
 	q.Note = a.Note
 
 	done, err := download.Receive(ctx, q)
 	if err != nil {
-		a.noteEntries(done)
+		a.noteEntries(done.Result)
+		a.noteDropped(done.Result, o)
 		if len(done.Missing) > 0 {
-			a.noteCounts(done, o)
+			a.noteCounts(done.Result, o)
 			return &control.Error{Code: control.CodeNotFound, Message: err.Error(), Reason: assemble.ReasonLost, Retryable: true,
 				Hint: "ask the sender to restore the missing files, or to share the folder again"}
 		}
@@ -178,10 +200,10 @@ func (a *app) getExactly(ctx context.Context, b *env.Backend, ref, name string, 
 		done.Renamed = slices.Insert(done.Renamed, 0, extract.Renamed{From: name, To: filepath.Base(out)})
 	}
 	err = a.printGot(done, o)
-	if err == nil && !o.DryRun && done.Existing == 0 {
+	if err == nil && !o.DryRun && done.Existing == 0 && !o.selects() {
 		confirm(ctx, b, ref) // even with skipped links, since the sender has nothing more to give
 	}
-	return cmp.Or(err, checkLinks(done))
+	return cmp.Or(err, checkLinks(done.Result))
 }
 
 // errLinksSkipped means that a download is finished, but for links that lead outside. Repeating it brings nothing more.
@@ -194,13 +216,15 @@ func checkLinks(done extract.Result) error {
 	return nil
 }
 
-// isFinished reports whether a get has written all that its sender has to give.
-func isFinished(err error) bool { return err == nil || errors.Is(err, errLinksSkipped) }
+// isFinished reports whether a command has got all that its sender has to give.
+func isFinished(err error) bool {
+	return err == nil || errors.Is(err, errLinksSkipped) || errors.Is(err, env.ErrDiffers)
+}
 
 // getStream is get to standard output, which then carries no JSON result.
 func (a *app) getStream(ctx context.Context, b *env.Backend, ref, name string, o getOptions) error {
 	m := a.StartMeter("get")
-	tar, err := download.OpenTar(ctx, b.Client, control.Ref{Ref: ref, Timeout: o.Timeout}, m.For(b))
+	tar, err := download.OpenTar(ctx, b.Client, control.Ref{Ref: ref, Timeout: o.Timeout}, o.Only, m.For(b))
 	if err != nil {
 		m.End()
 		return err
@@ -220,7 +244,9 @@ func (a *app) getStream(ctx context.Context, b *env.Backend, ref, name string, o
 	if err != nil {
 		return err
 	}
-	confirm(ctx, b, ref)
+	if !o.selects() {
+		confirm(ctx, b, ref)
+	}
 	if isFolder {
 		a.noteSkipped(done)
 		a.Note("wrote the folder %s as a tar archive: %s, %s", name, env.Count(done.Files, "file"), env.Size(done.Bytes))
@@ -272,6 +298,23 @@ func (a *app) noteEntries(done extract.Result) {
 	}
 }
 
+// noteDropped names the files that the sender's new version lacks.
+func (a *app) noteDropped(done extract.Result, o getOptions) {
+	if files := done.Trashed; len(files) > 0 {
+		a.Note("moved %s that the new version lacks to %s: %s", env.Count(len(files), "file"), done.Trash, env.FirstFew(files))
+	}
+
+	advice := "use --delete to move such files to a trash"
+	if o.delete && len(done.Missing) > 0 {
+		advice = "nothing is deleted while files are missing"
+	} else if o.delete {
+		advice = "--delete leaves the files that you have edited"
+	}
+	if files := done.Dropped; len(files) > 0 {
+		a.Warn("kept %s that the new version lacks: %s; %s", env.Count(len(files), "file"), env.FirstFew(files), advice)
+	}
+}
+
 func (a *app) noteCounts(done extract.Result, o getOptions) {
 	verb, existing := "wrote", ""
 	if o.DryRun {
@@ -285,15 +328,16 @@ func (a *app) noteCounts(done extract.Result, o getOptions) {
 }
 
 // printGot prints the result of a get, and returns ErrLeftOut if entries are missing from it.
-func (a *app) printGot(done extract.Result, o getOptions) error {
-	a.noteEntries(done)
+func (a *app) printGot(done download.Result, o getOptions) error {
+	a.noteEntries(done.Result)
+	a.noteDropped(done.Result, o)
 	err := a.Result(done, func() error {
 		for _, c := range done.Plan {
 			if err := a.Println(string(c.Action), c.Path); err != nil {
 				return err
 			}
 		}
-		a.noteCounts(done, o)
+		a.noteCounts(done.Result, o)
 		return nil
 	})
 	if err == nil && len(done.LeftOut)+len(done.Kept) > 0 {

@@ -140,7 +140,7 @@ func (a *app) getOpened(ctx context.Context, b *env.Backend, t ticket.Ticket, s 
 	}
 
 	err = a.get(ctx, b, s.Cid, name, o)
-	if !isFinished(err) || b.Node == nil || o.DryRun {
+	if !isFinished(err) || b.Node == nil || o.DryRun || o.selects() {
 		return err
 	}
 	if o.Out == "-" {
