@@ -88,6 +88,7 @@ var scenarios = []scenario{
 	{"livemany", (*versus).liveMany},
 	{"versions", (*versus).versions},
 	{"gateway", (*versus).gateway},
+	{"mount", (*versus).mount},
 	{"rpc", (*versus).rpc},
 	{"memory", (*versus).memory},
 	{"provide", (*versus).provide},
@@ -113,7 +114,7 @@ func run(ctx context.Context, args []string) error {
 	kuboBinary := flags.String("kubo", "", "Kubo binary (default: build it)")
 	flags.StringVar(&v.croc, "croc", "", "croc binary (default: build it)")
 	before := flags.String("before", "", "an older p2pnode `binary` that takes the place of Kubo, croc and Syncthing")
-	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,links,lines,neighbour,paths,crowd,live,livecrowd,liveidle,livemany,versions,gateway,rpc,memory,provide (default: all)")
+	only := flags.String("run", "", "scenarios to run, of add,loopback,inplace,small,files,changed,wan,links,lines,neighbour,paths,crowd,live,livecrowd,liveidle,livemany,versions,gateway,mount,rpc,memory,provide (default: all)")
 	out := flags.String("out", "", "also write the table to this Markdown `file`, whose \"## \" sections are kept")
 	scale := flags.Bool("scale", false, "also send a file of ten times the size")
 	sizeMiB := flags.Int64("size", 1024, "size of the large file in MiB")
