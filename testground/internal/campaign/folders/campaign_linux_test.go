@@ -220,7 +220,7 @@ func (c *campaign) compare() error {
 
 func agree(published, followed status) bool {
 	for _, follower := range published.Followers {
-		if follower.Version != published.Version {
+		if !follower.Connected || follower.Version != published.Version {
 			return false
 		}
 	}

@@ -65,7 +65,10 @@ func (m *machine) checkRunning() {
 // A status is a line of "folders ls".
 type status struct {
 	Type, Path, State, Version, Problem string
-	Followers                           []struct{ Version string }
+	Followers                           []struct {
+		Version   string
+		Connected bool
+	}
 }
 
 // statuses returns the status of each folder, by its name.
