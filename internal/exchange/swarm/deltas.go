@@ -1,7 +1,6 @@
 package swarm
 
 import (
-	"slices"
 	"time"
 
 	"github.com/p2pnode/p2pnode/internal/exchange/fetch"
