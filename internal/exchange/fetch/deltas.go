@@ -64,8 +64,7 @@ type patch struct {
 	from   peer.ID     // of the last answer
 	// draft is the next description, from a peer that is not trusted. It is matched only once a trusted one confirms it.
 	draft  *frame.Pieces
-	isBusy bool // the driver is matching or building
-	rounds int  // that have had their answer
+	rounds int // that have had their answer
 	breaks int
 }
 
@@ -116,7 +115,7 @@ func (d *Download) suitsDelta(leaf int) bool {
 
 // awaitsDelta reports whether a leaf is left to the suppliers that can send its differences, since there is one.
 func (d *Download) awaitsDelta(leaf int) bool {
-	if p := d.dag.parts.patches[leaf]; p != nil && p.isBusy {
+	if d.dag.parts.busy.Has(leaf) {
 		return true
 	}
 	return d.suitsDelta(leaf) && slices.ContainsFunc(d.suppliers, func(u *Supplier) bool { return u.canPatch(leaf) })
@@ -153,16 +152,16 @@ func (d *Download) hasDescriber(leaf int) bool {
 // offersDelta reports whether the supplier can be asked for the next round of a leaf. Any holder can send a patch, and
 // a leecher a draft, but only a trusted one can confirm that.
 func (u *Supplier) offersDelta(leaf int) bool {
-	d, patches := u.download, u.download.dag.parts.patches
-	switch p := patches[leaf]; {
-	case p != nil && p.isBusy, p == nil && len(patches) >= patchesMax:
+	d := u.download
+	if d.dag.parts.busy.Has(leaf) || u.source.swarmRequests >= QuestionsMax || !u.canPatch(leaf) {
 		return false
-	case !u.canPatch(leaf) || u.source.swarmRequests >= QuestionsMax:
-		return false
+	}
+	if u.isTrusted() {
+		return true
 	}
 
 	level, _ := d.nextRound(leaf)
-	return level == 0 || u.isTrusted() || !d.hasDescriber(leaf) || (u.isLeecher && !d.hasDraft(leaf))
+	return level == 0 || !d.hasDescriber(leaf) || (u.isLeecher && !d.hasDraft(leaf))
 }
 
 func (d *Download) hasDraft(leaf int) bool {
@@ -215,6 +214,7 @@ func (s *Scheduler) askForDelta(r *Request) {
 	d := r.from.download
 	if d.patchOf(r.Leaf) == nil {
 		d.dag.parts.patches[r.Leaf] = &patch{older: d.older()}
+		d.dag.parts.patching.Add(r.Leaf)
 		d.dag.named.Add(r.Leaf) // it keeps its place until it ends, so it must stay within reach
 	}
 
@@ -249,7 +249,7 @@ func (u *Supplier) Described(answer frame.Pieces) (wasWanted bool) {
 
 	p := r.patch
 	if !u.isTrusted() && u.download.hasDescriber(r.Leaf) {
-		p.draft, p.isBusy = &answer, false
+		p.draft = &answer
 		for _, o := range u.download.suppliers {
 			delete(o.barred, r.Leaf) // a seed that has sent us here will confirm it
 		}
@@ -260,6 +260,7 @@ func (u *Supplier) Described(answer frame.Pieces) (wasWanted bool) {
 	}
 
 	p.level, p.draft = r.Describe, nil
+	u.download.dag.parts.busy.Add(r.Leaf)
 	description := delta.Description{From: u.source.id, Spans: r.Lacking, Answer: answer}
 	u.source.s.Do(Match{Job: job, Older: p.older, Recipe: p.recipe, Description: description})
 	return true
@@ -289,7 +290,7 @@ func (u *Supplier) endRound(r *Request, size int) (_ Job, ok bool) {
 
 	ok = d.Lacks(r.Leaf) && d.patchOf(r.Leaf) == p && p.rounds == r.round
 	if ok {
-		p.isBusy, p.from = true, u.source.id
+		p.from = u.source.id
 		p.rounds++
 		for _, other := range slices.Clone(r.want.requests) {
 			s.cancel(other)
@@ -301,18 +302,18 @@ func (u *Supplier) endRound(r *Request, size int) (_ Job, ok bool) {
 
 func (s *Scheduler) build(d *Download, job Job, data []byte) {
 	p := job.patch
-	p.isBusy = true
+	d.dag.parts.busy.Add(job.leaf)
 	s.Do(Build{Job: job, Older: p.older, Cid: d.dag.leaves[job.leaf], Recipe: p.recipe, Patch: data})
 }
 
 // endJob returns the download of a job that the driver has finished, or nil if its result is of no use any more.
 func (s *Scheduler) endJob(job Job) *Download {
-	job.patch.isBusy = false
 	d := s.dags[job.key]
-	if d == nil || !d.Lacks(job.leaf) {
+	if d == nil || !d.isKnown() || d.dag.parts.patches[job.leaf] != job.patch {
 		return nil
 	}
 
+	d.dag.parts.busy.Remove(job.leaf)
 	d.dag.shortage.stale = true
 	s.touch(d)
 	if d.patchOf(job.leaf) != job.patch {
@@ -351,7 +352,7 @@ func (s *Scheduler) built(e Built) {
 
 // noteBreak counts a patch that has ended with its channel. On a line that keeps dropping, only a whole leaf resumes.
 func (d *Download) noteBreak(leaf int) {
-	if p := d.dag.parts.patches[leaf]; p != nil && !p.isBusy {
+	if p := d.dag.parts.patches[leaf]; p != nil && !d.dag.parts.busy.Has(leaf) {
 		p.breaks++
 		if p.breaks > breaksMax {
 			d.fetchWhole(leaf)
@@ -360,6 +361,12 @@ func (d *Download) noteBreak(leaf int) {
 }
 
 func (d *Download) fetchWhole(leaf int) {
-	delete(d.dag.parts.patches, leaf)
+	d.dag.parts.dropPatch(leaf)
 	d.dag.parts.whole[leaf] = true
+}
+
+func (p *parts) dropPatch(leaf int) {
+	delete(p.patches, leaf)
+	p.patching.Remove(leaf)
+	p.busy.Remove(leaf)
 }

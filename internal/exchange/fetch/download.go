@@ -170,6 +170,7 @@ func (d *Download) Know(leaves []cid.Cid, numbers map[cid.Cid]int, here leafset.
 	g, n := d.dag, len(leaves)
 	g.state, g.leaves, g.numbers = dagKnown, leaves, numbers
 	g.missing, g.taken, g.named, g.begunBy = leafset.New(n), leafset.New(n), leafset.New(n), leafset.New(n)
+	g.parts.patching, g.parts.busy = leafset.New(n), leafset.New(n)
 	g.holders = make([]uint16, n)
 	for i := range n {
 		if !here.Has(i) {
@@ -235,7 +236,7 @@ func (s *Scheduler) markHere(d *Download, leaf int) {
 		g.urgent = slices.Delete(g.urgent, k, k+1)
 	}
 	s.dropBeginnings(d, leaf)
-	delete(g.parts.patches, leaf)
+	g.parts.dropPatch(leaf)
 	delete(g.parts.whole, leaf)
 	s.touch(d)
 

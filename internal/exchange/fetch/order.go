@@ -125,7 +125,10 @@ func (s *Scheduler) rarestLeaf(u *Supplier) int {
 // free returns word k of the missing leaves that are not requested, and within the reach of a session.
 func (d *Download) free(k int) uint64 {
 	g := d.dag
-	free := g.missing[k] &^ g.taken[k]
+	free := g.missing[k] &^ g.taken[k] &^ g.parts.busy[k]
+	if len(g.parts.patches) >= patchesMax { // the others wait, without a look at each
+		free &= g.parts.patching[k]
+	}
 	if free == 0 {
 		return 0
 	}

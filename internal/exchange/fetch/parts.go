@@ -8,6 +8,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
+	"github.com/p2pnode/p2pnode/internal/exchange/leafset"
 	"github.com/p2pnode/p2pnode/internal/exchange/machine"
 	"github.com/p2pnode/p2pnode/internal/exchange/partial"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
@@ -30,8 +31,10 @@ type parts struct {
 	hasSliced bool            // slicing has been true
 	sliceGap  time.Duration   // the usual time between two slices of a pull
 
-	patches map[int]*patch // by leaf
-	whole   map[int]bool   // leaves for which the older version is of no use
+	patches  map[int]*patch // by leaf
+	patching leafset.Set    // those leaves
+	busy     leafset.Set    // those of them that the driver is matching or building
+	whole    map[int]bool   // leaves for which the older version is of no use
 }
 
 func newParts() parts {

@@ -133,18 +133,13 @@ func (s *Scheduler) unoffered(d *Download) leafset.Set {
 			set.Remove(leaf)
 		}
 	}
-	for leaf, p := range d.dag.parts.patches {
-		if p.isBusy {
-			set.Remove(leaf)
-		}
-	}
+	set.RemoveAll(d.dag.parts.busy)
 	return set
 }
 
 // isOffered reports whether a missing leaf is under way on a channel, or a peer that can be counted on has it.
 func (s *Scheduler) isOffered(d *Download, leaf int) bool {
-	p := d.dag.parts.patches[leaf]
-	return d.dag.parts.tails[leaf].isComplete() || (p != nil && p.isBusy) || slices.ContainsFunc(d.suppliers, func(u *Supplier) bool {
+	return d.dag.parts.tails[leaf].isComplete() || d.dag.parts.busy.Has(leaf) || slices.ContainsFunc(d.suppliers, func(u *Supplier) bool {
 		return (u.has.Has(leaf) || u.Owes(leaf)) && u.canBeCountedOn()
 	})
 }
