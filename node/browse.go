@@ -11,6 +11,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -77,6 +78,7 @@ func (n *Node) Diff(ctx context.Context, old, next unixfs.Path) iter.Seq2[unixfs
 	old.Segments, next.Segments = slices.Clone(old.Segments), slices.Clone(next.Segments)
 	return admitSeq(ctx, n, func(ctx context.Context, yield func(unixfs.Change, error) bool) {
 		s := n.Session(ctx)
+		predecessors := s.expectUpdate(n.holders.AudienceOfPin(n.reader(), old.Root, next.Root))
 		var roots [2]cid.Cid
 		for i, path := range []unixfs.Path{old, next} {
 			err := n.CheckPath(path)
@@ -93,12 +95,24 @@ func (n *Node) Diff(ctx context.Context, old, next unixfs.Path) iter.Seq2[unixfs
 		isDenied := func(root unixfs.Path, below string, l unixfs.Link) bool {
 			return l.Cid.Defined() && checkEntry(n.denylists, root, below, l.Cid) != nil
 		}
-		for c, err := range unixfs.Diff(ctx, s, roots[0], roots[1], n.describer(s)) {
+		predecessors.setRoots(roots[0], roots[1], nil)
+		for c, err := range unixfs.Diff(ctx, storing{s}, roots[0], roots[1], n.describer(s)) {
 			if !isDenied(old, c.Path, c.Old) && !isDenied(next, c.Path, c.New) && !yield(c, err) {
 				return
 			}
 		}
 	})
+}
+
+// storing is a session whose Get returns once the block is stored, where it can be the predecessor of the next.
+type storing struct{ *Session }
+
+func (s storing) Get(ctx context.Context, c cid.Cid) (block.Block, error) {
+	b, err := s.Session.Get(ctx, c)
+	if err == nil {
+		_ = s.flush(ctx) // else its successor travels whole
+	}
+	return b, err
 }
 
 // A Selection chooses entries of a tree by Patterns in the syntax of .gitignore, with or without IgnoreCase. A chosen

@@ -35,6 +35,8 @@ type Change struct {
 //
 // Diff skips what the trees share, also inside a sharded directory. It reads a file's content only if describe leaves it
 // out and it is one block, or if the trees have cut a file of the same size differently. An error ends the sequence.
+//
+// It gets each old block before the new one at its place, so that a getter can fetch only the differences of that.
 func Diff(ctx context.Context, g block.Getter, old, next cid.Cid, describe Describer) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		d := differ{g: g, describe: describe, yield: yield}
@@ -57,8 +59,10 @@ type differ struct {
 // visit yields the changes at and below the given paths, whose links are not described yet.
 func (d *differ) visit(ctx context.Context, pairs []Change, depth int) error {
 	pairs = slices.DeleteFunc(pairs, func(c Change) bool { return c.Old.Cid == c.New.Cid })
-	if err := d.complete(ctx, pairs); err != nil {
-		return err
+	for _, side := range []func(*Change) *Link{func(c *Change) *Link { return &c.Old }, func(c *Change) *Link { return &c.New }} {
+		if err := d.complete(ctx, pairs, side); err != nil {
+			return err
+		}
 	}
 
 	for _, c := range pairs {
@@ -84,21 +88,20 @@ func (d *differ) visit(ctx context.Context, pairs []Change, depth int) error {
 	return nil
 }
 
-// complete gives the links their types, sizes, modes and times.
-func (d *differ) complete(ctx context.Context, pairs []Change) error {
+// complete gives the links of one side their types, sizes, modes and times.
+func (d *differ) complete(ctx context.Context, pairs []Change, side func(*Change) *Link) error {
 	var unknown []Link
 	paths := make(map[*Link]string)
 	for i := range pairs {
-		for _, l := range []*Link{&pairs[i].Old, &pairs[i].New} {
-			if !l.Cid.Defined() {
-				continue
-			}
-			at := place{cid: l.Cid, link: *l}
-			onlyStat(&at)
-			*l = at.link
-			if !at.known {
-				unknown, paths[l] = append(unknown, *l), pairs[i].Path
-			}
+		l := side(&pairs[i])
+		if !l.Cid.Defined() {
+			continue
+		}
+		at := place{cid: l.Cid, link: *l}
+		onlyStat(&at)
+		*l = at.link
+		if !at.known {
+			unknown, paths[l] = append(unknown, *l), pairs[i].Path
 		}
 	}
 
