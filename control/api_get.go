@@ -230,13 +230,14 @@ func lastName(p unixfs.Path) string {
 // cat answers with bytes of a file: length bytes from offset, or all.
 func (s *server) cat(ctx context.Context, r *request, w *dataWriter) error {
 	ref, offset, length := r.path(), r.size("offset", 0), r.size("length", -1)
+	asCache := r.flag("cache")
 	if r.err != nil {
 		return r.err
 	}
 
 	n, unwatch := s.watched(r)
 	defer unwatch()
-	f, err := openRange(ctx, n, ref, offset, length)
+	f, err := openRange(ctx, n, ref, offset, length, asCache)
 	if err != nil {
 		return err
 	}
@@ -266,7 +267,10 @@ func (s *server) cat(ctx context.Context, r *request, w *dataWriter) error {
 const catAheadSize = 8 << 20
 
 // openRange opens a file for cat. Of a range, only the parts that are read are fetched.
-func openRange(ctx context.Context, n *node.Node, ref unixfs.Path, offset, length int64) (*node.File, error) {
+func openRange(ctx context.Context, n *node.Node, ref unixfs.Path, offset, length int64, asCache bool) (*node.File, error) {
+	if asCache {
+		return adapter.Of(n).OpenAsCache(ctx, ref)
+	}
 	if offset > 0 || length >= 0 {
 		return n.OpenParts(ctx, ref)
 	}

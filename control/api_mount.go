@@ -102,6 +102,7 @@ func (s mountSource) List(ctx context.Context, p unixfs.Path) iter.Seq2[unixfs.L
 
 func (s mountSource) Read(ctx context.Context, p unixfs.Path, offset, length int64) (content io.ReadCloser, err error) {
 	q := s.query(ctx, p)
+	setFlag(q, "cache", true)
 	q.Set("offset", strconv.FormatInt(offset, 10))
 	q.Set("length", strconv.FormatInt(length, 10))
 	err = s.persist(ctx, func() (err error) {

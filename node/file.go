@@ -195,22 +195,28 @@ type File struct {
 
 // OpenFile opens the file at path for sequential reading, and prefetches its blocks.
 func (n *Node) OpenFile(ctx context.Context, path unixfs.Path) (*File, error) {
-	return n.open(ctx, path, exchange.FetchOptions{Sequential: true})
+	return n.open(ctx, path, exchange.FetchOptions{Sequential: true}, retain.StreamOptions{})
 }
 
 // OpenParts opens the file at path for random access: only the parts that are read are
 // fetched, with read-ahead while reading is sequential.
 func (n *Node) OpenParts(ctx context.Context, path unixfs.Path) (*File, error) {
-	return n.open(ctx, path, exchange.FetchOptions{OnDemand: true})
+	return n.open(ctx, path, exchange.FetchOptions{OnDemand: true}, retain.StreamOptions{})
 }
 
-func (n *Node) open(ctx context.Context, path unixfs.Path, o exchange.FetchOptions) (*File, error) {
+// OpenAsCache is OpenParts for one of many short readers of a file. It keeps no leaf from eviction, since they would
+// together keep all.
+func (n adapterAPI) OpenAsCache(ctx context.Context, path unixfs.Path) (*File, error) {
+	return n.open(ctx, path, exchange.FetchOptions{OnDemand: true}, retain.StreamOptions{Cache: true})
+}
+
+func (n *Node) open(ctx context.Context, path unixfs.Path, o exchange.FetchOptions, hold retain.StreamOptions) (*File, error) {
 	ctx, r := n.read(ctx)
 	link, err := r.session.resolve(ctx, path, o)
 	if err != nil {
 		return nil, r.abandon(err)
 	}
-	f, err := r.file(ctx, link.Cid)
+	f, err := r.file(ctx, link.Cid, hold)
 	if err != nil {
 		return nil, r.abandon(fmt.Errorf("open %s: %w", path, err))
 	}
@@ -218,8 +224,8 @@ func (n *Node) open(ctx context.Context, path unixfs.Path, o exchange.FetchOptio
 }
 
 // file opens the file at c within the reading.
-func (r reading) file(ctx context.Context, c cid.Cid) (*File, error) {
-	from := r.stream(c, retain.StreamOptions{})
+func (r reading) file(ctx context.Context, c cid.Cid, hold retain.StreamOptions) (*File, error) {
+	from := r.stream(c, hold)
 	f, err := unixfs.OpenWith(ctx, from, c, from.fileOptions(r.files))
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
 
@@ -52,7 +53,7 @@ func (t *tree) Open(name string) (fs.File, error) {
 		r.hold(link.Cid)
 		return &openDir{r: r, name: name, link: link, links: unixfs.List(ctx, r.session, link.Cid)}, nil
 	}
-	f, err := r.file(ctx, link.Cid)
+	f, err := r.file(ctx, link.Cid, retain.StreamOptions{})
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: r.abandon(err)}
 	}

@@ -62,7 +62,7 @@ func (s mountSource) ReadLink(ctx context.Context, path unixfs.Path) (string, er
 }
 
 func (s mountSource) Read(ctx context.Context, path unixfs.Path, offset, length int64) (io.ReadCloser, error) {
-	f, err := s.OpenParts(ctx, path)
+	f, err := adapterAPI{s.Node}.OpenAsCache(ctx, path)
 	if err != nil {
 		return nil, err
 	}

@@ -41,7 +41,9 @@ func (s *Store) Stream(root cid.Cid, o StreamOptions) *Stream {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.streams[r] = struct{}{}
-	s.noteHeld(root)
+	if yields := o.Cache && s.round != nil && s.round.why.evicts(); !yields {
+		s.noteHeld(root)
+	}
 	return r
 }
 

@@ -82,6 +82,26 @@ func TestStreamHoldsWhatLiesAhead(t *testing.T) {
 	f.expectKept(forRoom, "")
 }
 
+func TestCacheYieldsOnlyToEviction(t *testing.T) {
+	f := newStreamed(t, "abc")
+	cache := f.read("", StreamOptions{Cache: true})
+	f.expectKept(forRoom, "-") // only the root
+	if res := must.Get(f.k.GC(t.Context(), false)); res.Removed != 0 {
+		t.Errorf("gc has removed %d blocks of a mount", res.Removed)
+	}
+	cache.Close()
+
+	// The readers of a mount begin so often that every eviction meets some.
+	for why, want := range map[collection]int{forRoom: 0, ofAll: 1} {
+		f.k.store.begin(why)
+		f.read("", StreamOptions{Cache: true}).Close()
+		if held := f.k.store.newlyHeld(); len(held) != want {
+			t.Errorf("collection %d must mark %v", why, held)
+		}
+		f.k.store.end()
+	}
+}
+
 func TestOwnDownloadYieldsOnlyToFullStorage(t *testing.T) {
 	f := newStreamed(t, "abc")
 	downloads := &fixedSet{kind: "download", roots: []Root{{Cid: f.root, Partial: true}}}
