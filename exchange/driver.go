@@ -275,7 +275,11 @@ func (d *driver) deliver(a fetch.Deliver) {
 	if d.x.failIfDenied(a.Block.Cid()) {
 		return
 	}
-	d.kept += d.x.deliver(received{a.Block, d.buffer, a.Mixed}, a.From, a.Sessions)
+	b := received{Block: a.Block, buffer: d.buffer, mixed: a.Mixed}
+	if a.Withheld {
+		b.owners = a.Sessions
+	}
+	d.kept += d.x.deliver(b, a.From, a.Sessions)
 	if p := d.bitswapPeers[a.From]; p != nil && !p.tagged {
 		p.tagged = true
 		d.x.host.ConnManager().TagPeer(a.From, connTag, connValue)

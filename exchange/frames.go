@@ -66,8 +66,14 @@ func (r *inStream) takeData(ctx context.Context, f frame.Frame) (isData bool, er
 		}
 		return true, x.takePart(ctx, p, f)
 	case frame.Pieces:
+		if err := r.leaves.WaitN(ctx, answerLeaves); err != nil {
+			return true, err
+		}
 		return true, x.post(ctx, swarm.Described{Peer: p, Pieces: f})
 	case frame.Patch:
+		if err := r.leaves.WaitN(ctx, answerLeaves); err != nil {
+			return true, err
+		}
 		return true, x.post(ctx, swarm.Patched{Peer: p, Patch: f})
 	case frame.Packed: // we have stopped fetching from the peer
 		return true, nil

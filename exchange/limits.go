@@ -35,9 +35,10 @@ const (
 	entryBurst   = 2 * wire.EntriesMax
 
 	// leafRateMax and leafBurst bound how many leaves the frames of a peer may name.
-	leafRateMax = 1 << 20 // per second
-	leafBurst   = 2 * skeleton.LeavesMax
-	openLeaves  = 1000 // the cost of an Open in leaves, as it may walk a DAG in the store
+	leafRateMax  = 1 << 20 // per second
+	leafBurst    = 2 * skeleton.LeavesMax
+	openLeaves   = 1000 // the cost of an Open in leaves, as it may walk a DAG in the store
+	answerLeaves = 10   // that of a description or a patch
 
 	// nodesSize is about how many bytes of nodes go into a frame, which a lost connection takes with it.
 	nodesSize = 32 << 10

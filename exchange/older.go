@@ -19,9 +19,9 @@ type Older struct {
 	// Size returns about how many bytes a leaf has, or 0 if it is not worth the round trips of matching, as for a small
 	// new file. It must not block. Default: all leaves are large, and worth it.
 	Size func(leaf cid.Cid) int
-	// OnUse, if set, is called before a verified leaf is delivered and stored that has bytes of these Files. Older bytes
-	// are then used only while no other session fetches the same DAG.
-	OnUse func(leaf cid.Cid, files []int)
+	// Withholds, if set, is called before a verified leaf is delivered and stored that has bytes of these Files. If it
+	// returns true, no other session gets that leaf. Older bytes are then used only while no other session fetches the same DAG.
+	Withholds func(leaf cid.Cid, files []int) bool
 }
 
 // OlderFile is one file of an older version.
@@ -42,14 +42,14 @@ func (s *Session) Reuse(o Older) {
 	for k, f := range o.Files {
 		files[k] = delta.File(f)
 	}
-	s.tell(fetch.Reuse{Session: s.id, Older: &older{delta.NewOlder(files, s.done), o.Size, o.OnUse}})
+	s.tell(fetch.Reuse{Session: s.id, Older: &older{delta.NewOlder(files, s.done), o.Size, o.Withholds}})
 }
 
 // older is the fetch.Older of a session.
 type older struct {
 	*delta.Older
-	size  func(cid.Cid) int
-	onUse func(cid.Cid, []int)
+	size      func(cid.Cid) int
+	withholds func(cid.Cid, []int) bool
 }
 
 func (o *older) Size(leaf cid.Cid) int {
@@ -59,7 +59,7 @@ func (o *older) Size(leaf cid.Cid) int {
 	return o.size(leaf)
 }
 
-func (o *older) IsPrivate() bool { return o.onUse != nil }
+func (o *older) IsPrivate() bool { return o.withholds != nil }
 
 // match looks a description up. It returns nil if the exchange has stopped.
 func (x *Exchange) match(ctx context.Context, a fetch.Match) any {
@@ -86,7 +86,9 @@ func (x *Exchange) build(ctx context.Context, a fetch.Build) any {
 	if err != nil {
 		x.log.Debug("build leaf from an older version", "cid", a.Cid, "err", err)
 	}
-	return arrival{event: fetch.Built{Job: a.Job, Block: leaf}, size: size}
+	o := a.Older.(*older)
+	isWithheld := err == nil && o.IsPrivate() && o.withholds(a.Cid, a.Recipe.Files())
+	return arrival{event: fetch.Built{Job: a.Job, Block: leaf, Withheld: isWithheld}, size: size}
 }
 
 func (x *Exchange) buildLeaf(ctx context.Context, a fetch.Build) (block.Block, error) {
@@ -95,14 +97,9 @@ func (x *Exchange) buildLeaf(ctx context.Context, a fetch.Build) (block.Block, e
 	}
 	defer x.matching.Release(1)
 
-	o := a.Older.(*older)
-	data, err := o.Build(&x.codec, a.Recipe, a.Patch)
+	data, err := a.Older.(*older).Build(&x.codec, a.Recipe, a.Patch)
 	if err != nil {
 		return block.Block{}, err
 	}
-	leaf, err := block.Verify(a.Cid, data)
-	if err == nil && o.onUse != nil {
-		o.onUse(a.Cid, a.Recipe.Files())
-	}
-	return leaf, err
+	return block.Verify(a.Cid, data)
 }

@@ -2,6 +2,7 @@ package exchange_test
 
 import (
 	"bytes"
+	"context"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -177,6 +178,88 @@ func TestCompressedLeafResumes(t *testing.T) {
 		p.say(p.out, frame.Miss{Channel: channel, Reason: frame.MissCancelled, Ranges: []frame.Range{{Count: 1}}})
 		if resume := hear[frame.Resume](p); resume.Offset < leaf.Size()/3 {
 			t.Errorf("the leaf resumes at byte %d", resume.Offset)
+		}
+	})
+}
+
+func TestHolderCannotHoldUpALeafByItsDifferences(t *testing.T) {
+	old := randomBytes(1, 1<<20)
+	leaf := must.Get(block.New(edited(old, 2)[:len(old)], block.Prefix{Codec: cid.Raw}))
+	inWorld(t, 20*time.Millisecond, func(w *world) {
+		h := w.host(100*mbit, 100*mbit)
+		x := w.run(h, exchange.Options{Links: linksOf})
+		answer := func(p *scripted, features frame.Features, reply func(frame.Frame)) {
+			p.say(p.out, features)
+			for {
+				select {
+				case f := <-p.heard:
+					if open, ok := f.(frame.Open); ok {
+						_ = p.out.Write(frame.Have{Channel: open.Channel, Ranges: []frame.Range{{Count: 1}}})
+					}
+					reply(f)
+				case <-w.ctx.Done():
+					return
+				}
+			}
+		}
+
+		decliner, plain := play(w, h), play(w, h)
+		go answer(decliner, frame.Features{Deltas: true}, func(f frame.Frame) {
+			switch f := f.(type) {
+			case frame.Describe:
+				_ = decliner.out.Write(frame.Miss{Channel: f.Channel, Reason: frame.MissChoked, Ranges: []frame.Range{{Count: 1}}})
+			case frame.Request:
+				_ = decliner.out.Write(frame.Miss{Channel: f.Channel, Reason: frame.MissGone, Ranges: f.Ranges})
+			}
+		})
+		go answer(plain, frame.Features{}, func(f frame.Frame) {
+			if f, ok := f.(frame.Request); ok {
+				_ = plain.data.Write(frame.Block{Channel: f.Channel, Data: leaf.RawData()})
+			}
+		})
+
+		s := x.Session(w.ctx)
+		s.Reuse(olderOf(old, anyPeer))
+		s.FetchDAG(leaf.Cid(), exchange.FetchOptions{})
+		ctx, cancel := context.WithTimeout(w.ctx, 20*time.Second)
+		defer cancel()
+		must.Get(s.Get(ctx, leaf.Cid()))
+	})
+}
+
+// stuckStore stores nothing until it is released.
+type stuckStore struct {
+	*blockstore.Mem
+	released chan struct{}
+}
+
+func (s stuckStore) Put(ctx context.Context, blocks ...block.Block) error {
+	<-s.released
+	return nil
+}
+
+func TestWithheldLeafReachesNoOtherSession(t *testing.T) {
+	inWorld(t, 20*time.Millisecond, func(w *world) {
+		old := randomBytes(1, 1<<20)
+		data := edited(old, 1)[:len(old)]
+		leaf, h := must.Get(block.New(data, block.Prefix{Codec: cid.Raw})), w.host(100*mbit, 100*mbit)
+		store := stuckStore{blockstore.NewMem(), make(chan struct{})}
+		defer close(store.released)
+		x := w.run(h, exchange.Options{Store: store, Links: linksOf})
+		go play(w, h).hold(w, data, data, func(frame.Frame) {})
+
+		older := olderOf(old, nil)
+		older.Withholds = func(cid.Cid, []int) bool { return true }
+		s := x.Session(w.ctx)
+		s.Reuse(older)
+		s.FetchDAG(leaf.Cid(), exchange.FetchOptions{})
+		must.Get(s.Get(w.ctx, leaf.Cid()))
+
+		ctx, cancel := context.WithTimeout(w.ctx, time.Second)
+		defer cancel()
+		_, isUnsaved := x.Unsaved(leaf.Cid())
+		if _, err := x.Session(w.ctx).Get(ctx, leaf.Cid()); err == nil || isUnsaved {
+			t.Errorf("another reader has got the leaf: %v, unsaved: %t", err, isUnsaved)
 		}
 	})
 }

@@ -142,17 +142,18 @@ func TestOlderFileThatChangesCostsOnlyWholeLeaves(t *testing.T) {
 	})
 }
 
-func TestOnUseNamesEachLeafAndItsFiles(t *testing.T) {
+func TestWithholdsLearnsEachLeafAndItsFiles(t *testing.T) {
 	inWorld(t, 50*time.Millisecond, func(w *world) {
 		old := randomBytes(1, 2<<20)
 		older := olderOf(randomBytes(2, 1<<20), nil)
 		older.Files = append(older.Files, olderOf(old, nil).Files...)
 		var uses atomic.Int64
-		older.OnUse = func(_ cid.Cid, files []int) {
+		older.Withholds = func(_ cid.Cid, files []int) bool {
 			uses.Add(1)
 			if !slices.Equal(files, []int{1}) {
 				t.Errorf("a leaf is made of the files %v", files)
 			}
+			return false
 		}
 
 		newUpdate(t, w, edited(old, 1)[:len(old)]).receive(older)

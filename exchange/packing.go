@@ -26,7 +26,7 @@ const (
 // must be called after the reply's write.
 func (x *Exchange) packed(ctx context.Context, m *swarmPeer, frames []frame.Frame) (_ frame.Packed, ended func()) {
 	data, size := compressible(frames)
-	if !m.deltas.Load() || size < packedSizeMin || !pack.MayShrink(data...) {
+	if !m.deltas.Load() || size < packedSizeMin || len(frames) > frame.PackedFramesMax || !pack.MayShrink(data...) {
 		return frame.Packed{}, func() {}
 	}
 	ended = func() { m.governor.Wrote(time.Now(), size) }
@@ -78,6 +78,13 @@ func (x *Exchange) sendReply(ctx context.Context, m *swarmPeer, s *outStream, si
 // readPacked takes the frames in a Packed of length bytes as they arrive, so that a leaf which breaks off can resume.
 // The deadline and the download limit go by the bytes on the wire, and the engine's progress by the expanded ones.
 func (m *message) readPacked(ctx context.Context, length int) error {
+	if length <= smallMax { // it may expand to a large message, so it needs a slot as well
+		if err := m.bodies.Acquire(ctx, 1); err != nil {
+			return err
+		}
+		defer m.bodies.Release(1)
+	}
+
 	isAlive := func() { m.receiving(ctx, 0, 0, 0) }
 	body := &packedBody{rest: io.LimitedReader{R: m.reader, N: int64(length)}}
 	body.await = func() error {
@@ -110,7 +117,7 @@ func (m *message) readPacked(ctx context.Context, length int) error {
 
 // readFrames takes the data frames of an expanded reply.
 func (m *message) readFrames(ctx context.Context, frames *wire.Reader) error {
-	for left := frame.PackedSizeMax; ; {
+	for left, count := frame.PackedSizeMax, 1; ; count++ {
 		length, err := frames.Length()
 		if err == io.EOF {
 			return nil
@@ -119,7 +126,7 @@ func (m *message) readFrames(ctx context.Context, frames *wire.Reader) error {
 			return err
 		}
 		left -= 1 + length
-		if left < 0 {
+		if left < 0 || count > frame.PackedFramesMax {
 			return frame.ErrLimit
 		}
 

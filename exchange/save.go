@@ -20,7 +20,11 @@ type received struct {
 	block.Block
 	buffer *recycle.Buffer
 	mixed  bool // several peers have sent its parts
+	// owners are the only sessions that may get it, if it is withheld. Otherwise it is nil.
+	owners []uint64
 }
+
+func (r received) isFor(s *Session) bool { return r.owners == nil || slices.Contains(r.owners, s.id) }
 
 // handOut returns the block for a caller, who may keep it for ever.
 func (r received) handOut() block.Block {
@@ -134,12 +138,15 @@ func (r *recentlySaved) add(c cid.Cid) {
 }
 
 // Unsaved returns a received block that is not yet stored. If Unsaved and then the store both
-// miss a block, it has not arrived or could not be stored.
+// miss a block, it has not arrived, is withheld, or could not be stored.
 func (x *Exchange) Unsaved(c cid.Cid) (block.Block, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	b, ok := x.pending[c]
-	return b.handOut(), ok
+	if !ok || b.owners != nil {
+		return block.Block{}, false
+	}
+	return b.handOut(), true
 }
 
 // Flush waits until every block returned so far is stored or has failed to be. Reading from

@@ -246,7 +246,7 @@ func (s *Session) Prefetch(ctx context.Context, cids ...cid.Cid) {
 func (x *Exchange) await(c cid.Cid, w *waiter) (block.Block, whereabouts, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if b, ok := x.pending[c]; ok && !w.anew {
+	if b, ok := x.pending[c]; ok && !w.anew && b.isFor(w.s) {
 		return w.take(b), blockUnsaved, nil
 	}
 	if w.ch == nil && x.sessions[w.s.id] == nil { // nothing would end the wait
@@ -326,8 +326,15 @@ func (s *Session) SearchBy(root cid.Cid) { s.tell(fetch.SearchBy{Session: s.id, 
 // which fetch it whether or not they wait. It returns the bytes that stay reserved in unsaved until the Put ends.
 func (x *Exchange) deliver(b received, from peer.ID, sessions []uint64) int64 {
 	x.mu.Lock()
-	list := x.waiting[b.Cid()]
-	delete(x.waiting, b.Cid())
+	var list, others []*waiter
+	for _, w := range x.waiting[b.Cid()] {
+		if b.isFor(w.s) {
+			list = append(list, w)
+		} else {
+			others = append(others, w) // its want has yet to reach the scheduler
+		}
+	}
+	x.setWaiting(b.Cid(), others)
 
 	// A block that already awaits its Put is not queued again.
 	_, twice := x.pending[b.Cid()]

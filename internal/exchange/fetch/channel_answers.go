@@ -275,6 +275,9 @@ func (s *Scheduler) missed(r *Request, why Miss) {
 		if r.InSlices && !r.isCancelled() { // or a near peer that refuses at once would always be the cheapest
 			s.bar(u, leaf)
 		}
+		if r.patch != nil && !r.isCancelled() {
+			u.download.noteBreak(leaf)
+		}
 	}
 	s.takeBack(r)
 }

@@ -35,7 +35,7 @@ const (
 	crowdWaitsMax = 3
 	// deltaTime is how long a source may take to compute an answer.
 	deltaTime = time.Second
-	// breaksMax is how often a leaf's patch may break off with its channel.
+	// breaksMax is how often a leaf's rounds may be declined, or its patch may break off.
 	breaksMax = 2
 )
 
@@ -125,7 +125,7 @@ func (d *Download) awaitsDelta(leaf int) bool {
 // must not learn which parts of it are here.
 func (u *Supplier) canPatch(leaf int) bool {
 	channel, ok := u.channel.carrier.(DeltaChannel)
-	if !ok || !channel.CarriesDeltas() || !u.isOpen() || !u.has.Has(leaf) || u.source.isOnProbation() {
+	if !ok || !channel.CarriesDeltas() || !u.isOpen() || !u.has.Has(leaf) || u.crawls || u.source.isOnProbation() {
 		return false
 	}
 	return u.download.mayHave(u.source.id, leaf)
@@ -343,14 +343,38 @@ func (s *Scheduler) built(e Built) {
 	d := s.endJob(e.Job)
 	switch {
 	case d == nil:
-	case e.Block.Cid().Defined():
-		s.deliver(d.dag.leaves[e.leaf], Deliver{Block: e.Block, From: e.patch.from, Mixed: true}, d)
-	default:
+	case !e.Block.Cid().Defined(), e.Withheld && d.sharesWant(e.Block.Cid()):
 		d.fetchWhole(e.leaf)
+	default:
+		s.deliver(d.dag.leaves[e.leaf], Deliver{Block: e.Block, From: e.patch.from, Mixed: true, Withheld: e.Withheld}, d)
 	}
 }
 
-// noteBreak counts a patch that has ended with its channel. On a line that keeps dropping, only a whole leaf resumes.
+// sharesWant reports whether another download wants a block too.
+func (d *Download) sharesWant(c cid.Cid) bool {
+	w := d.s.wants[c]
+	return w != nil && slices.ContainsFunc(w.needs, func(n *need) bool { return n.download != d })
+}
+
+// endCrawlingDelta stops counting on a supplier that holds up the differences of a leaf, if another could send it whole.
+// No move does that, since the leaf awaits its differences.
+func (s *Scheduler) endCrawlingDelta(r *Request) {
+	u := r.from
+	if r.patch == nil || r.isCancelled() || s.Now.Sub(r.since) < crawlTimeCrowd {
+		return
+	}
+
+	sendsWhole := func(o *Supplier) bool { return o != u && (o.has.Has(r.Leaf) || o.hasShown) && !o.canPatch(r.Leaf) }
+	if slices.ContainsFunc(u.download.suppliers, sendsWhole) {
+		u.crawls = true
+		u.download.fetchWhole(r.Leaf)
+		s.cancel(r)
+		s.touch(u.download)
+	}
+}
+
+// noteBreak counts a round that was declined, or a patch that has ended with its channel. On a line that keeps dropping,
+// only a whole leaf resumes.
 func (d *Download) noteBreak(leaf int) {
 	if p := d.dag.parts.patches[leaf]; p != nil && !d.dag.parts.busy.Has(leaf) {
 		p.breaks++

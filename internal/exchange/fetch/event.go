@@ -98,7 +98,8 @@ type (
 	// Built ends a Build. Block is zero if the leaf has failed its hash.
 	Built struct {
 		Job
-		Block block.Block
+		Block    block.Block
+		Withheld bool // it has private bytes, so no other download may get it
 	}
 	// Joined ends a Join. Block is zero if the leaf has failed its hash after all.
 	Joined struct {
@@ -130,6 +131,7 @@ type (
 		Block    block.Block
 		From     peer.ID  // empty if the source is no peer
 		Mixed    bool     // other peers have sent parts of it
+		Withheld bool     // only Sessions may get it
 		Sessions []uint64 // that fetch it as a leaf of their DAG, whether they wait for it or not
 	}
 	// Fail gives up a want.

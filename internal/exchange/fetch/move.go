@@ -103,6 +103,7 @@ func (s *Scheduler) reviewRequests(d *Download) {
 			ahead = p.ahead
 			if len(d.suppliers) > 1 || len(r.want.needs) > 1 {
 				s.move(r, p)
+				s.endCrawlingDelta(r)
 			}
 			if r.isParked() && s.Now.Sub(r.since) > barTime+u.source.RTT() { // its source's own download has stopped
 				s.cancel(r)

@@ -32,6 +32,7 @@ type Supplier struct {
 	channel   channel
 	isLeecher bool  // it fetches the DAG from us
 	trust     trust // see isTrusted
+	crawls    bool  // it has held up the differences of a leaf
 	holdings
 }
 

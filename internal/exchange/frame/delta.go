@@ -153,6 +153,9 @@ func (p *parser) describe() Describe {
 	if p.Len() > 0 {
 		copy(f.Draft[:], p.bytes(len(f.Draft)))
 	}
+	if f.Level == Coarse && len(f.Spans) > 0 {
+		p.Fail(ErrMalformed)
+	}
 	return f
 }
 

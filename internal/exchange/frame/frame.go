@@ -274,6 +274,9 @@ type Packed struct{ Data []byte }
 // PackedSizeMax is how many bytes of frames a Packed may expand to: the largest frame and its length.
 const PackedSizeMax = SizeMax + binary.MaxVarintLen32
 
+// PackedFramesMax is how many frames it may hold.
+const PackedFramesMax = 2048
+
 // IsPacked reports whether a frame that begins with this byte is a Packed. Its reader expands it as it arrives.
 func IsPacked(first byte) bool { return first == typePacked }
 

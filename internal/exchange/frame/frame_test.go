@@ -107,6 +107,9 @@ func randomFrame(t testing.TB, rng *rand.Rand, kind int) frame.Frame {
 		copy(f.Sum[:], data())
 		return f
 	case 21:
+		if level == frame.Coarse {
+			spans = nil
+		}
 		return frame.Describe{Channel: channel, Number: rng.IntN(1 << 20), Level: level, Spans: spans, InCrowd: rng.IntN(2) == 0, Draft: frame.Digest{3: byte(rng.IntN(2))}}
 	case 22:
 		return frame.Fill{Channel: channel, Number: rng.IntN(1 << 20), Spans: append(spans, frame.Span{Start: 1 << 20, End: block.SizeMax})}

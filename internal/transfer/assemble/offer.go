@@ -77,15 +77,18 @@ func (j *Job) Reuse(ctx context.Context, olds []Offer, toRepo bool) (same []bool
 			}
 		}
 
+		if err := j.guard(ctx, compared); err != nil {
+			return err
+		}
 		if err := j.search(ctx, compared, toRepo); err != nil {
 			return err
 		}
 
-		// A file is the same if it has every leaf and nothing more. Any other may have parts of the missing leaves.
+		// A file that is not the same may have parts of the missing leaves.
 		var unchanged []*inplace.File
 		for i, o := range files {
 			f := o.file
-			same[i] = !olds[i].Elsewhere && o.matched == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
+			same[i] = !olds[i].Elsewhere && o.isEntry(o.matched)
 			if !olds[i].Elsewhere {
 				f.same = same[i]
 			}

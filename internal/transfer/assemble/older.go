@@ -21,6 +21,9 @@ const (
 	straySizeMin = 16 << 10
 	// remnantsMax bounds the remnants of a job. The bytes of further ones travel again.
 	remnantsMax = 1 << 18
+	// cutSize is the multiple of bytes at which a remnant may be cut short. A sender sets the budget, and if it could choose
+	// where the last piece ends, it could guess at that piece byte by byte.
+	cutSize = 8 << 20
 )
 
 // OlderSizeMax returns how many older bytes are worth reading to find parts of so many missing ones.
@@ -139,20 +142,24 @@ func (j *Job) olderOf(remnants []*remnant, sizes map[cid.Cid]int, missing int64,
 	var private []bool
 	budget := OlderSizeMax(missing)
 	for _, r := range remnants {
-		if budget == 0 || (r.private && !takesPrivate) {
+		f := r.OlderFile
+		if f.Size > budget {
+			f.Size = budget - budget%cutSize
+		}
+		if f.Size == 0 || (r.private && !takesPrivate) {
 			continue
 		}
-		f := r.OlderFile
-		f.Size = min(f.Size, budget)
 		budget -= f.Size
 		older.Files, private = append(older.Files, f), append(private, r.private)
 	}
 
 	if slices.Contains(private, true) {
-		older.OnUse = func(leaf cid.Cid, files []int) {
-			if slices.ContainsFunc(files, func(i int) bool { return private[i] }) {
+		older.Withholds = func(leaf cid.Cid, files []int) bool {
+			isPrivate := slices.ContainsFunc(files, func(i int) bool { return private[i] })
+			if isPrivate {
 				j.withholdBuilt(leaf)
 			}
+			return isPrivate
 		}
 	}
 	return older

@@ -43,7 +43,7 @@ func TestOlderBytesAreInProportionToTheMissingOnes(t *testing.T) {
 	must.Succeed(t, os.Truncate(string(old.Path), 64<<20))
 	must.Get(d.Reuse(t.Context(), []assemble.Offer{old}, false))
 	must.Succeed(t, d.fetch())
-	if f := d.older.Files[0]; f.Size != assemble.OlderSizeMax(2*leafSize) || f.Trusts != nil {
+	if f := d.older.Files[0]; f.Size != 16<<20 || f.Trusts != nil {
 		t.Errorf("the exchange has got %+v", f)
 	}
 }
@@ -71,13 +71,40 @@ func TestPrivateBytesNeverReachTheStore(t *testing.T) {
 				t.Fatalf("the exchange has got %+v: %v", d.older.Files, err)
 			}
 
-			d.older.OnUse(first.Cid(), []int{0})
+			d.older.Withholds(first.Cid(), []int{0})
 			if moment == "after the job" {
 				must.Succeed(t, d.Close())
 			}
 			must.Succeed(t, d.jobs.Divert(d.files).Put(t.Context(), first))
 			if _, err := d.files.Get(t.Context(), first.Cid()); err == nil {
 				t.Error("the node can serve the leaf")
+			}
+		})
+	}
+}
+
+// A sender sees which leaves are fetched, so each one that is not confirms a guess.
+func TestPrivateFileConfirmsNoSmallGuess(t *testing.T) {
+	secret := randomBytes(1, 4*leafSize)
+	for name, c := range map[string]struct {
+		sent    tree
+		fetched int64
+	}{
+		"three of four leaves are right": {tree{"a": slices.Concat(secret[:3*leafSize], randomBytes(2, leafSize))}, 4},
+		"its beginning is right":         {tree{"a": secret[:2*leafSize]}, 2},
+		"all of it is right":             {tree{"a": secret}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := downloadTree(t, build.RawLeaves, c.sent)
+			id := d.plan()["a"]
+			old := d.offer(id, secret, os.O_RDONLY)
+			old.Private = true
+			if same := must.Get(d.Reuse(t.Context(), []assemble.Offer{old}, false)); !same[0] {
+				d.into(id, nil)
+			}
+			must.Succeed(t, d.fetch())
+			if got := d.fetched.Load(); got != c.fetched {
+				t.Errorf("%d leaves were fetched, want %d", got, c.fetched)
 			}
 		})
 	}

@@ -2,7 +2,9 @@ package assemble
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
@@ -19,6 +21,29 @@ func newPrivateStore() *inplace.Store {
 	// An empty state in memory cannot fail.
 	s, _ := inplace.Open(context.Background(), inplace.Options{Copies: blockstore.NewMem(), State: ds.NewMapDatastore()})
 	return s
+}
+
+// guard marks the private files whose leaves must be concealed. One that equals its entry needs no guard, since its sender
+// has named all of it at once. That takes a scan of its own only where the leaves are small or irregular.
+func (j *Job) guard(ctx context.Context, files []*opened) error {
+	matches := make(map[*opened]*atomic.Int64)
+	for _, o := range files {
+		o.guarded = o.private
+		if o.isEntry(len(o.file.extents)) && slices.ContainsFunc(o.file.extents, o.conceals) {
+			o.guarded, matches[o] = false, new(atomic.Int64)
+		}
+	}
+
+	err := j.scan(ctx, slices.Collect(maps.Keys(matches)), func(found []chunk) error {
+		for _, c := range found {
+			matches[c.disk].Add(1)
+		}
+		return nil
+	})
+	for o, n := range matches {
+		o.guarded = !o.isEntry(int(n.Load()))
+	}
+	return err
 }
 
 // withhold notes chunks of private offers in the job's own store, and returns the others.

@@ -25,6 +25,8 @@ const (
 	scanSize   = 16 << 20
 	// scannersMax bounds those goroutines, and so their memory.
 	scannersMax = 4
+	// guessSizeMin is how many bytes of a private file a sender must guess at once. See opened.conceals.
+	guessSizeMin = 32 << 10
 )
 
 // A chunk is the bytes that a file on disk has at an extent.
@@ -46,6 +48,8 @@ type opened struct {
 	// private is Offer.Private. withheld then takes the place of tracked, unless the node cannot open the path.
 	private  bool
 	withheld *inplace.File
+	// guarded: it is private, and not known to be its entry as a whole.
+	guarded bool
 
 	mu      sync.Mutex // guards the following fields during a scan
 	matched int        // extents that hold their own leaves
@@ -62,6 +66,19 @@ func (o *opened) sizeAt(e *extent) int64 {
 		return -1
 	}
 	return size
+}
+
+// conceals reports whether a match at e must not be used. A sender sees which leaves are not fetched, so with leaves of
+// one byte, or with one that ends a byte after what it knows, it could read a private file byte by byte.
+func (o *opened) conceals(e *extent) bool {
+	end := e.offset + o.sizeAt(e)
+	return o.guarded && (e.offset%guessSizeMin != 0 || (end%guessSizeMin != 0 && end != o.info.Size()))
+}
+
+// isEntry reports whether the file has every leaf of its entry, and nothing more.
+func (o *opened) isEntry(matched int) bool {
+	f := o.file
+	return matched == len(f.extents) && (f.extents[0].size == wholeFile || f.Size == o.info.Size())
 }
 
 // scan hashes what the files hold at their extents, and finds the chunks that are leaves of the plan. Unreadable
@@ -93,7 +110,7 @@ func (j *Job) scan(ctx context.Context, files []*opened, found func([]chunk) err
 	for _, o := range files {
 		for _, e := range o.file.extents {
 			n := o.sizeAt(e)
-			if n < 0 || running.Err() != nil {
+			if n < 0 || o.conceals(e) || running.Err() != nil {
 				continue
 			}
 			batch = append(batch, chunk{disk: o, at: e})
@@ -147,11 +164,13 @@ func (j *Job) identify(chunks []chunk) []chunk {
 		byPrefix[prefix] = list
 	}
 
-	// Any leaf of the plan is of use, but the one that belongs at the chunk's own extent is preferred.
+	// Any leaf of the plan is of use, but the one that belongs at the chunk's own extent is preferred. In a private file
+	// only that one counts, or each leaf of the plan would be one more guess at it.
 	for prefix, list := range byPrefix {
 		blocks, _ := block.NewAll(list.data, prefix) // a hash that cannot be made matches nothing
 		for i, b := range blocks {
-			if c := list.of[i]; j.leaves[b.Cid()] != nil && c.block.Cid() != c.at.cid {
+			c := list.of[i]
+			if b.Cid() == c.at.cid || (j.leaves[b.Cid()] != nil && !c.disk.private && c.block.Cid() != c.at.cid) {
 				c.block = b
 			}
 		}

@@ -16,7 +16,7 @@ type Indexed struct {
 	Version  Version     // without a path. Changed is 0 until a scan has found the sum with settled times.
 	Mode     fs.FileMode // that the publisher has recorded, or 0
 	Private  bool        // see assemble.Entry
-	Unsent   bool        // likewise
+	Sent     bool        // it is known not to be assemble.Entry.Unsent
 }
 
 // An Index is a read-only view of the entries that earlier revisions have written to a folder. The zero value has none.

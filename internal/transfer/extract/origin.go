@@ -87,7 +87,7 @@ func (b byPath) inspect(at string, p outdir.Place, info fs.FileInfo) (Version, O
 	case v.Sum == 0:
 		return v, foreign
 	case e != nil && e.Version.Sum == v.Sum:
-		return v, originOf(e.Private, e.Unsent)
+		return v, originOf(e.Private, !e.Sent)
 	case slices.ContainsFunc(listed, func(l Version) bool { return l.Sum == v.Sum }): // by an interrupted attempt
 		return v, originOf(b.stage.resumesPrivate, true)
 	}

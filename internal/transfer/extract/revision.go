@@ -76,7 +76,7 @@ func (r Revision) Write(ctx context.Context, steps []Step, deletions []string) e
 
 // Written returns the index entry of a step that has delivered its entry.
 func (r Revision) Written(s Step) *Indexed {
-	e := &Indexed{Cid: s.Cid.KeyString(), Type: s.Type, Version: r.a.written(s), Mode: s.Mode, Private: s.Private, Unsent: s.Unsent}
+	e := &Indexed{Cid: s.Cid.KeyString(), Type: s.Type, Version: r.a.written(s), Mode: s.Mode, Private: s.Private, Sent: !s.Unsent}
 	if s.At != string(s.Path) {
 		e.TreePath = string(s.Path)
 	}

@@ -67,8 +67,8 @@ func (r *Receiver) reusable(leaf block.Block) int {
 		if older, _ := io.ReadAll(io.NewSectionReader(f.Data, 0, f.Size)); !bytes.Contains(older, data) {
 			continue
 		}
-		if r.Older.OnUse != nil {
-			r.Older.OnUse(leaf.Cid(), []int{i})
+		if r.Older.Withholds != nil {
+			r.Older.Withholds(leaf.Cid(), []int{i})
 		}
 		return len(data)
 	}
