@@ -43,6 +43,10 @@ func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemb
 		return nil, r.abandon(err)
 	}
 
+	if o.Earlier.Defined() && keeps == nil && o.Omits == nil && described == nil {
+		predecessors.fetchFolders(ctx, link.Cid)
+	}
+
 	// The job takes over the download's attempt and the hold on its root, and ends both in End.
 	attempt := n.beginDownload(ctx, s, link.Cid, path)
 	r.onClose(func() { attempt.End(assemble.Interrupted) }) // before the hold ends
@@ -64,6 +68,9 @@ func (n adapterAPI) AssembleOnto(ctx context.Context, path unixfs.Path, o assemb
 		ReuseFor: predecessors.setFiles, Trusts: audience.Includes, Unsent: audience.Lacks,
 		Succeed: func(earlier cid.Cid, rebuilt map[cid.Cid]block.Block) {
 			predecessors.setRoots(earlier, link.Cid, rebuilt)
+			if keeps == nil {
+				predecessors.fetchFolders(ctx, link.Cid)
+			}
 		},
 		Announce: func(ctx context.Context, cids ...cid.Cid) {
 			if n.exchange != nil {

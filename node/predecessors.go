@@ -124,6 +124,47 @@ func (ps *predecessors) pairLinks(ctx context.Context, node block.Block) {
 	}
 }
 
+// fetchFolders fetches the changed folders from root down, a level at a time. A walk in the tree's order would pay the
+// round trips for each by itself. It is that walk which reports an error.
+func (ps *predecessors) fetchFolders(ctx context.Context, root cid.Cid) {
+	for level, count := []cid.Cid{root}, 1; len(level) > 0 && count <= changesMax; count += len(level) {
+		ps.session.Prefetch(ctx, level...)
+
+		var below []cid.Cid
+		for _, c := range level {
+			b, err := ps.session.Get(ctx, c)
+			if err != nil {
+				return
+			}
+			links, _ := codec.Links(b)
+			for _, l := range links {
+				if ps.isChangedFolder(ctx, l.Cid) {
+					below = append(below, l.Cid)
+				}
+			}
+		}
+		level = below
+	}
+}
+
+// isChangedFolder reports whether a block takes the place of a folder, and is no part of the earlier version.
+func (ps *predecessors) isChangedFolder(ctx context.Context, c cid.Cid) bool {
+	ps.mu.Lock()
+	p := ps.of[c]
+	_, isMoved := ps.rebuilt[c]
+	ps.mu.Unlock()
+	if p == nil || isMoved || c.Type() != cid.DagProtobuf {
+		return false
+	}
+
+	old, ok := ps.load(ctx, p.cid)
+	if !ok {
+		return false
+	}
+	node, err := codec.Decode(old)
+	return err == nil && (node.Type == codec.TypeDir || node.Type == codec.TypeShard)
+}
+
 func linksByPlace(b block.Block) map[string]cid.Cid {
 	links, _ := codec.Links(b) // the reader reports a block that cannot be parsed
 	places := make(map[string]cid.Cid, len(links))
