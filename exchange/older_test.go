@@ -15,6 +15,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/unixfs/build"
 )
@@ -214,4 +215,22 @@ func TestTextTravelsCompressed(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestUnrelatedFileIsNotSearchedToItsEnd(t *testing.T) {
+	testbed.Long(t)
+	inWorld(t, 20*time.Millisecond, func(w *world) {
+		const leafSize, leaves = 192 << 10, 768
+		u := &update{world: w, t: t, theirs: blockstore.NewMem(), seed: w.host(100*mbit, 100*mbit)}
+		profile := build.V1_2025
+		profile.ChunkSize = leafSize
+		u.root = must.Get(build.File(w.ctx, u.theirs, bytes.NewReader(randomBytes(1, leaves*leafSize)), build.Options{Profile: profile})).Cid
+		u.sender = w.run(u.seed, exchange.Options{Store: u.theirs, Links: linksOf})
+
+		// A medium description has a 250th of its leaf's bytes.
+		extra := u.receive(olderOf(randomBytes(2, 1<<20), anyPeer)) - leaves*leafSize
+		if limit := int64(leaves * leafSize / 250 * 2 / 3); extra > limit {
+			t.Errorf("the descriptions have taken %d bytes, want at most %d", extra, limit)
+		}
+	})
 }

@@ -27,6 +27,8 @@ const (
 	coarseSizeMin = 192 << 10
 	// knownShareMin is the share of a leaf that must be known, as a divisor. A patch can neither resume nor travel in slices.
 	knownShareMin = 16
+	// unrelatedMax is after how many unrelated leaves only one in so many is matched more than coarsely.
+	unrelatedMax = 16
 	// fastRate is the rate in bytes/s from which a source sends bytes sooner than they are described and matched.
 	fastRate = 50e6
 	// crowdLeavesMin is the size of a DAG from which a seed may leave its differences to a crowd, which takes more round trips.
@@ -330,12 +332,33 @@ func (s *Scheduler) matched(e Matched) {
 
 	e.patch.recipe = e.Recipe
 	known := e.Recipe.Known()
+	if d.seemsUnrelated(e.leaf, e.patch) {
+		d.fetchWhole(e.leaf)
+		return
+	}
+
 	switch level, _ := d.nextRound(e.leaf); {
 	case known > 0 && known == e.Recipe.Size:
 		s.build(d, e.Job, nil)
 	case e.Recipe.Size == 0, level == 0 && known <= e.Recipe.Size/knownShareMin:
 		d.fetchWhole(e.leaf)
 	}
+}
+
+// seemsUnrelated notes what a round has found, and reports whether further ones are likely to be in vain. A file that was
+// replaced, encrypted or compressed anew would otherwise be searched to its end.
+func (d *Download) seemsUnrelated(leaf int, p *patch) bool {
+	parts := &d.dag.parts
+	switch {
+	case p.recipe.Size < coarseSizeMin:
+	case p.recipe.Known() > 0:
+		parts.unrelated = 0
+	case p.level > frame.Coarse:
+		parts.unrelated++
+	default:
+		return parts.unrelated >= unrelatedMax && leaf%unrelatedMax != 0
+	}
+	return false
 }
 
 // built delivers a leaf. A wrong one may be the fault of any peer, of an older file or of chance, so none is blamed.

@@ -35,6 +35,8 @@ type parts struct {
 	patching leafset.Set    // those leaves
 	busy     leafset.Set    // those of them that the driver is matching or building
 	whole    map[int]bool   // leaves for which the older version is of no use
+	// unrelated counts the large leaves in a row in which no round has found anything.
+	unrelated int
 }
 
 func newParts() parts {
