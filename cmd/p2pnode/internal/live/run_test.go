@@ -190,7 +190,9 @@ func TestAnUpdateKeepsItsBytesThroughAnOutage(t *testing.T) {
 	s.options.Client.Close()
 	s.options.Client = control.Local(control.New(sender, control.Options{}))
 	s.restart()
-	content := strings.Repeat("leaf", 100_000)
+	noise := make([]byte, 400_000)                 // which no compression hurries
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // it never fails
+	content := string(noise)
 	s.write("a", content)
 	f, dir := newFollower(t, s.wantVersion(counts{files: 1, hashed: 1}).Ticket)
 
