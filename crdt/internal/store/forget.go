@@ -47,7 +47,7 @@ type Eraser interface {
 // it calls proceed, and stops at its error; the document then stays in Forgotten.
 func (s *Store) Purge(ctx context.Context, doc commit.ID, eraser Eraser, proceed func() error) error {
 	var prefixes []string
-	for _, p := range []string{logPrefix, earlierTipsPrefix, checkpointsPrefix, clonedPrefix, unfetchedPrefix, trashPrefix, basesPrefix, snapshotsPrefix, ticketsPrefix, rescuesPrefix, cutsPrefix, tipsPrefix, docsPrefix, privatePrefix, attachmentsPrefix, checksumsPrefix} {
+	for _, p := range []string{logPrefix, earlierTipsPrefix, checkpointsPrefix, clonedPrefix, unfetchedPrefix, trashPrefix, basesPrefix, snapshotsPrefix, ticketsPrefix, rescuesPrefix, cutsPrefix, tipsPrefix, docsPrefix, privatePrefix, attachmentsPrefix, checksumsPrefix, derivedPrefix} {
 		prefixes = append(prefixes, key(p, doc.String()).String())
 	}
 

@@ -25,6 +25,20 @@ func HoldsItems(key string) bool { return key == ListKey || key == TreeKey || ke
 // NamesKey is the map in a document's root that has the members' names and lists the migrations. It is no content.
 const NamesKey = "$p2pnode.names"
 
+// TypeKey is the register in a document's root that has the name of its type, if its app declares one.
+const TypeKey = "$p2pnode.type"
+
+// TypeSizeMax is the longest name of a type, in bytes.
+const TypeSizeMax = 255
+
+// TypeName returns the type that a value under TypeKey names, or "". Any writer can store anything there.
+func TypeName(value any) string {
+	if name, ok := value.(string); ok && len(name) <= TypeSizeMax {
+		return name
+	}
+	return ""
+}
+
 // MigratedPrefix and a name are the register under NamesKey that records a migration of package crdt/app.
 const MigratedPrefix = "$migrated:"
 

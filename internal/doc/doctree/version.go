@@ -44,3 +44,6 @@ func Heads(version string) ([]commit.ID, error) {
 	heads, _, err := parse(version)
 	return heads, err
 }
+
+// VersionOf returns the version with some heads and a number of locked commits, as a [replica.Step] has them.
+func VersionOf(heads []commit.ID, locked int) string { return format(heads, locked) }
