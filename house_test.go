@@ -84,7 +84,9 @@ var replicaLayers = map[string]string{
 	"compaction": "stored membersync",
 	"confirm":    "stored membersync",
 	"recovery":   "stored station membersync membership",
-	"spaces":     "stored station carrier meshsync membersync membership recovery confirm",
+	"feed":       "stored",
+	"rows":       "stored feed",
+	"spaces":     "stored station carrier meshsync membersync membership recovery confirm feed",
 	"departure":  "stored membersync spaces",
 }
 

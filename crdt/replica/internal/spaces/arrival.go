@@ -25,6 +25,7 @@ func (d *Doc) SetArrived(ctx context.Context) error {
 		return err
 	}
 	d.arriving.Store(false)
+	d.spaces.notePresence(d.id)
 	if sp := d.space.Load(); sp != nil {
 		sp.announce(d.id)
 	}

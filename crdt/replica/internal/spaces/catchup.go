@@ -255,7 +255,7 @@ func (m *reporter) pull(ctx context.Context, doc commit.ID) (moved bool, _ error
 		return root.carrier.From(m.peer, c.signer).PullToEnd(ctx)
 	}
 
-	w := &Workspace{root, root.space.Load()}
+	w := &Workspace{index: root, space: root.space.Load()}
 	d := w.local(ctx, doc)
 	if d != nil && !d.IsArriving() {
 		return m.pullPage(ctx, d)

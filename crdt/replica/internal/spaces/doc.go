@@ -58,6 +58,7 @@ func (x *Set) NewDoc(c *carrier.Doc, onRemoval func(proof []block.Block)) *Doc {
 	d.members = membersync.New(c, x.mesh, d, onRemoval)
 	d.mesh = d.members.Mesh()
 	d.supplier = membership.NewSupplier(d.members)
+	x.notePresence(d.id)
 	return d
 }
 
@@ -149,6 +150,7 @@ func (d *Doc) NoteLog(s *stored.State, amended bool) {
 	}
 	if replaced {
 		d.spaces.revisitAll(sp)
+		d.noteReplaced()
 	}
 	if replaced && in.kind == workspace.Index { // the commits that it has skipped may have touched any entry
 		sp.toRecount.addAll()
@@ -166,6 +168,9 @@ func (d *Doc) NoteWritten(c *stored.Change) {
 	} else if d.settled.Load() != sp.team.Load() { // an amendment may have waited for a key among these commits
 		d.spaces.revisit(sp, d.id)
 	}
+	if w := d.Workspace(); w != nil {
+		w.feed.NoteWritten(d.id)
+	}
 	if sp.isWatched() && changesContent(c) {
 		sp.announce(d.id)
 	}
@@ -181,6 +186,7 @@ func (d *Doc) noteEntries(sp *space, c *stored.Change) {
 	if l := inSpace(c.State).listing; l != nil {
 		l.Update(c.State.Core, touched)
 	}
+	d.Indexed().noteTouched(inSpace(c.State).listing, touched)
 
 	if touched.All || len(touched.Trash) > 0 {
 		notify.Send(d.spaces.expire)
@@ -235,7 +241,7 @@ func (d *Doc) noteAmendments(s *stored.State, key workspace.Key) {
 func (d *Doc) noteTeam(team *workspace.Team, key workspace.Key) {
 	sp := d.spaces.enter(key, func(sp *space) {
 		sp.team.Store(team)
-		sp.handle.Store(&Workspace{d, sp})
+		sp.handle.Store(sp.newWorkspace(d))
 		switch by, revokes := team.LastChange(); {
 		case by != d.set.Author:
 			sp.due = deferredTime()
@@ -252,6 +258,7 @@ func (d *Doc) noteTeam(team *workspace.Team, key workspace.Key) {
 	d.spaces.revisitAll(sp)
 	notify.Send(d.spaces.expire)
 	notify.Send(d.spaces.dismiss)
+	sp.workspace().feed.NoteAllListed()
 	sp.announce(d.id)
 
 	if d.space.Swap(sp) == nil {

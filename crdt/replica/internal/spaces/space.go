@@ -106,6 +106,7 @@ func (x *Set) LoadIndexes(ctx context.Context) error {
 			_ = d.Touch(ctx) // a damaged index has reported itself, and its documents are held
 		}
 	}
+	x.resumeFeeds(ctx)
 	return err
 }
 
@@ -143,6 +144,7 @@ func (x *Set) enter(key workspace.Key, f func(*space)) *space {
 
 // Leave takes a forgotten document out of its space, if it has one.
 func (x *Set) Leave(d *Doc) {
+	x.notePresence(d.id)
 	if sp := d.space.Load(); sp != nil {
 		x.enter(sp.key, func(sp *space) {
 			delete(sp.docs, d.id)

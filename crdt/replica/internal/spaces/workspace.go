@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/feed"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
@@ -30,6 +31,7 @@ import (
 type Workspace struct {
 	index *Doc
 	space *space
+	feed  *feed.Feed
 }
 
 // Call runs f with the listing as a call that Close cancels, and names the action in its error.
