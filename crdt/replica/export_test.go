@@ -48,3 +48,9 @@ func (w *Workspace) ForgetIndex(ctx context.Context) error {
 func (r *Replica) CreateEarlierWorkspace(ctx context.Context, name string, o PrivateOptions) (*Workspace, error) {
 	return r.createIndex(ctx, name, o)
 }
+
+// Content returns the content of a page that has arrived in its workspace, without the feed's help.
+func (d *Doc) Content(ctx context.Context) (content []crdt.Delta, ok bool) {
+	err := d.stored.UseSealed(ctx, func(s *stored.State) error { content = s.Core.PackedContent(); return nil })
+	return content, err == nil && d.Workspace() != nil && !d.place.IsArriving()
+}

@@ -75,6 +75,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/rows"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
@@ -126,6 +127,7 @@ type Replica struct {
 	log           *slog.Logger
 	links         *linked.Device
 	spaces        *spaces.Set
+	views         rows.Set
 	confirmations *confirm.Set
 	departures    departure.Preparer
 	mesh          *meshsync.Mesh

@@ -49,7 +49,8 @@ type story struct {
 	givenUp  givenUp
 	isSlow   [4]bool // by person: the line takes seconds for a note
 	life
-	trace []string
+	readers readers
+	trace   []string
 }
 
 // horizon is a compaction that needed no vote of a person, who was no writer then. It excludes that person's edits of
@@ -109,7 +110,7 @@ func TestWorkspaceHistories(t *testing.T) {
 	}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := &story{rand: rand.New(rand.NewPCG(seed, 0)), key: replica.NewRecoveryKey(), life: newLife(seed)}
+			s := &story{rand: rand.New(rand.NewPCG(seed, 0)), key: replica.NewRecoveryKey(), life: newLife(seed), readers: newReaders(seed)}
 			defer func() {
 				if t.Failed() {
 					t.Logf("-histories.first %d:\n%s", seed, strings.Join(s.trace, "\n"))
@@ -125,6 +126,7 @@ func TestWorkspaceHistories(t *testing.T) {
 					s.step()
 					s.noteAccepted()
 					s.live()
+					s.readers.visit(s.people)
 				}
 				if s.keeper != nil {
 					s.revokeBehindKeeper()
@@ -132,6 +134,7 @@ func TestWorkspaceHistories(t *testing.T) {
 				s.heal()
 				promised += s.check()
 				s.checkLife()
+				s.readers.checkAll(s.people)
 				s.end()
 			})
 		})
