@@ -2,7 +2,7 @@
 //
 // [Open] starts a node. [Create], [Load] and [Join] return a [Doc], and [Doc.Invite] returns the ticket for Join.
 // [Doc.Read] reads a document, [Doc.Update] edits it, and [Doc.Watch] follows it. A [Workspace] shares many documents
-// with one invitation.
+// with one invitation, and a [View] lists them.
 //
 // A document is a private Go value, which members edit online or offline, and which merges without a server:
 //
@@ -165,11 +165,12 @@ type App struct {
 	internet bool
 	keepers  []peer.AddrInfo
 	recovery *commit.Card
+	build    string // see ViewOptions.Version
 }
 
 // Open starts a node that keeps its key and documents in the folder dir, or in memory for "". The App must be closed.
 func Open(ctx context.Context, dir string, o Options) (_ *App, err error) {
-	a := &App{owned: true, internet: o.Internet}
+	a := &App{owned: true, internet: o.Internet, build: identifyBuild()}
 	for _, addr := range o.Keepers {
 		keeper, err := parsePeer("keeper address", addr)
 		if err != nil {
@@ -207,7 +208,7 @@ func On(n *node.Node) (*App, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &App{node: n, docs: docs}, nil
+	return &App{node: n, docs: docs, build: identifyBuild()}, nil
 }
 
 // Close closes the node that Open has started, with all its documents. Edits that have returned are on disk.

@@ -16,6 +16,7 @@ type codec struct {
 	form      form
 	tag       docvalue.Tag
 	formats   *Formats      // that the app has declared, or nil
+	docType   string        // of a root: see Typed
 	of        docvalue.Type // of a handle
 	elem      *codec        // of a pointer, slice, map or collection
 	key       *codec        // of a map

@@ -60,7 +60,7 @@ func adopt[T any](ctx context.Context, a *App, doc *replica.Doc, c *codec, secre
 // begin writes the empty texts and collections of a new document, and adds its keepers.
 func (d *Doc[T]) begin(ctx context.Context) error {
 	_, err := d.trees.Edit(ctx, doctree.Edit{Func: func(*docvalue.Node) (*docvalue.Node, error) {
-		return encode(d.codec, nil, reflect.Zero(d.codec.t)), nil
+		return d.codec.withType(encode(d.codec, nil, reflect.Zero(d.codec.t))), nil
 	}})
 	if err != nil || d.doc.Workspace() != nil { // a workspace has brought its keepers
 		return err
@@ -169,12 +169,23 @@ func compileRoot[T any](a *App) (*codec, error) {
 		}
 		c.declare(&formats)
 	}
+	if c.docType, err = docTypeOf[T](c); err != nil {
+		return nil, err
+	}
 	return c, nil
 }
 
 func open[T any](ctx context.Context, a *App, doc *replica.Doc, c *codec) (*Doc[T], error) {
 	trees, err := doctree.Open(ctx, doc, a.docs.Author())
 	if err != nil {
+		return nil, err
+	}
+	latest, err := trees.At(ctx, "")
+	if err == nil && !c.isTypeOf(latest.Root) {
+		err = fmt.Errorf("open %s as %q: %w, %q", doc.ID(), c.docType, ErrOtherType, typeOf(latest.Root))
+	}
+	if err != nil {
+		trees.Close()
 		return nil, err
 	}
 	return &Doc[T]{app: a, doc: doc, trees: trees, codec: c, blobs: new(docvalue.AttachmentIndex)}, nil

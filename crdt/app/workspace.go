@@ -119,7 +119,7 @@ func CreateIn[T any](ctx context.Context, w *Workspace, name string) (*Doc[T], e
 
 // LoadIn opens a document of a workspace by its name or ID, and fetches it if need be. So a link is just [Doc.ID]. The
 // error is [ErrUnknown] if the workspace has no such document, and [ErrUnreachable] or [ErrOffline] if it cannot be
-// fetched now. One of these accompanies ErrUnknown if no member could be asked for the latest list.
+// fetched now. One of these accompanies ErrUnknown if no member could be asked for the latest list. See also [Typed].
 func LoadIn[T any](ctx context.Context, w *Workspace, nameOrID string) (*Doc[T], error) {
 	return openIn[T](ctx, w, w.space.Open, nameOrID)
 }
@@ -172,7 +172,7 @@ func workspaceDocsOf(list []replica.WorkspaceDoc) (docs []WorkspaceDoc) {
 
 // Watch yields each document that is created, arrives or changes, open or not, until ctx ends. The workspace's own ID
 // stands for a change of Docs or Members, and comes once at the start. A slow consumer gets a document once for several
-// changes.
+// changes. Watch tells only of the time in which it runs: [Workspace.Changes] also has the earlier changes.
 func (w *Workspace) Watch(ctx context.Context) iter.Seq2[WorkspaceDoc, error] {
 	return func(yield func(WorkspaceDoc, error) bool) {
 		for d, err := range w.space.Watch(ctx) {
