@@ -57,7 +57,7 @@ var documentLayers = map[string]string{
 	"rules/version2":  "history rules",
 	"core":            "history marker state rules rules/version1 rules/version2",
 	"edit":            "history marker state rules core",
-	"inspect":         "marker receipt rules core",
+	"inspect":         "history marker receipt rules core",
 	"blame":           "history marker state core",
 	"cursor":          "history marker state core edit",
 	"richtext":        "history marker state core edit cursor",
