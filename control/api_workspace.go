@@ -40,6 +40,8 @@ type WorkspaceStatus struct {
 	VoidRemovals []Member `json:"void_removals,omitempty"`
 	// Unconfirmed is as in Doc, for all documents. A removal leaves it out.
 	Unconfirmed *Unconfirmed `json:"unconfirmed,omitempty"`
+	// Peers lists the other devices, keepers first. A removal and SettleWorkspace leave it out.
+	Peers []SyncPeer `json:"peers,omitempty"`
 }
 
 // WorkspaceRemoval is the outcome of RevokeInWorkspace.
@@ -100,7 +102,7 @@ func (c *Client) RevokeInWorkspaceWith(ctx context.Context, workspace, member, k
 	return postForm[WorkspaceRemoval](ctx, c, "workspace/revoke", form)
 }
 
-// WorkspaceStatus lists the documents that a change of members has not reached.
+// WorkspaceStatus lists the documents that a change of members has not reached, and says how sync goes with each device.
 func (c *Client) WorkspaceStatus(ctx context.Context, workspace string) (WorkspaceStatus, error) {
 	return get[WorkspaceStatus](ctx, c, "workspace/status", url.Values{"workspace": {workspace}})
 }
@@ -217,7 +219,13 @@ func workspaceStatus(ctx context.Context, _ *request, w *replica.Workspace) (any
 	if err != nil {
 		return nil, err
 	}
-	return fullStatusOf(ctx, w, pending)
+	status, err := fullStatusOf(ctx, w, pending)
+	if err != nil {
+		return nil, err
+	}
+	peers, err := w.Peers(ctx)
+	status.Peers = convert(peers, syncPeerOf)
+	return status, err
 }
 
 func fullStatusOf(ctx context.Context, w *replica.Workspace, pending []replica.PendingDoc) (WorkspaceStatus, error) {

@@ -255,6 +255,8 @@ func (s *server) memberRoutes() []route {
 		{"GET", "workspace/creator", s.events(s.onWorkspace(workspaceCreator))},
 		{"GET", "workspace/delivery", s.events(s.onWorkspace(workspaceDelivery))},
 		{"POST", "workspace/wait", s.events(s.onWorkspace(workspaceWaitDelivered))},
+		// api_workspace_sync.go
+		{"POST", "workspace/catch-up", s.events(s.onWorkspace(workspaceCatchUp))},
 		// api_workspace_ownership.go
 		{"POST", "workspace/own-new", s.events(s.onWorkspace(workspaceOwnNew))},
 		{"GET", "workspace/ownership", s.events(s.onWorkspace(workspaceOwnership))},

@@ -79,6 +79,15 @@ func (n *Node) countRestored(ctx context.Context) (count int) {
 	return count
 }
 
+// syncPeers returns the other devices of the private documents.
+func (n *Node) syncPeers(ctx context.Context) ([]replica.Peer, error) {
+	docs, err := n.Docs()
+	if err != nil {
+		return nil, err
+	}
+	return docs.Peers(ctx)
+}
+
 // removeReadings removes the commands' record of a document, which names its keys.
 func (n *Node) removeReadings(doc commit.ID) error {
 	if n.folder == nil {

@@ -104,6 +104,8 @@ type Status struct {
 	Unsent []Blob
 	// Missing lists the attachments that this device does not have in full.
 	Missing []Blob
+	// Peers lists the other devices, keepers first, each with its last contact and any error, such as a full quota.
+	Peers []Peer `json:",omitempty"`
 
 	// Blockers lists the writers that compaction waits for. Each must sync, or lose its right to write. After a removal
 	// it also lists the keepers that have not answered, which must return or be removed.
@@ -131,7 +133,7 @@ const (
 	Full       = replica.Full       // from 31 MiB: automatic compaction stops, while edits and sync go on
 )
 
-// Status asks the connected members and keepers about the latest version, for up to three seconds. Offline it returns at
+// Status asks the connected members and keepers about the latest version, for a few seconds. Offline it returns at
 // once, and Delivered is false.
 func (d *Doc[T]) Status(ctx context.Context) (status Status, err error) {
 	s, err := d.trees.At(ctx, "")
@@ -145,6 +147,9 @@ func (d *Doc[T]) Status(ctx context.Context) (status Status, err error) {
 		asking.Go(func() { _ = d.app.node.ConfirmAttachments(brief, d.doc.ID()) }) // the others stay unsent
 		status.Delivered = d.WaitDelivered(brief, Version(s.Version)) == nil
 		asking.Wait()
+	}
+	if status.Peers, err = d.namePeers(ctx, d.doc.Peers); err != nil {
+		return status, err
 	}
 	if err := d.readCompaction(ctx, &status); err != nil {
 		return status, err

@@ -58,7 +58,8 @@ func (w *Workspace) AddDevice(ctx context.Context, card string) (ticket string, 
 }
 
 // WaitDelivered waits until other members or keepers have the list and the edits of all documents on disk, without those
-// in the trash. It also waits while the app is offline, and returns at once if the workspace has no other member.
+// in the trash. It also waits while the app is offline, and returns at once if the workspace has no other member. If ctx
+// ends while a keeper refuses, the error names it, and also matches [ErrQuota], [ErrNotServed] or [ErrKeeperFailed].
 func (w *Workspace) WaitDelivered(ctx context.Context) error { return w.space.WaitDelivered(ctx) }
 
 // WorkspaceStatus says how far a workspace is synced. Documents in the trash need no delivery.
@@ -73,6 +74,8 @@ type WorkspaceStatus struct {
 	Pending []PendingDoc
 	// Spared lists the purged or expired documents that stay on this device for its edits: see [DeletedDoc].
 	Spared []WorkspaceDoc
+	// Peers is [Workspace.Peers], which says why a delivery fails.
+	Peers []Peer
 }
 
 // Status asks the connected members and keepers what they have, for a few seconds. Offline it returns at once, and
@@ -92,6 +95,9 @@ func (w *Workspace) Status(ctx context.Context) (WorkspaceStatus, error) {
 	}
 
 	status := WorkspaceStatus{Delivered: len(d.Undelivered) == 0, Undelivered: workspaceDocsOf(d.Undelivered), Unsent: workspaceDocsOf(d.Unsent), Pending: pending}
+	if status.Peers, err = w.Peers(ctx); err != nil {
+		return WorkspaceStatus{}, err
+	}
 	for _, deleted := range trash {
 		if deleted.Spared {
 			status.Spared = append(status.Spared, deleted.WorkspaceDoc)

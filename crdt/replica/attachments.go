@@ -8,6 +8,7 @@ import (
 	"github.com/ipfs/go-cid"
 	ds "github.com/ipfs/go-datastore"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
@@ -16,6 +17,16 @@ import (
 // and of earlier values until they are compacted away. It needs no key, and does not load the document.
 func (d *Doc) Attachments(ctx context.Context) ([]cid.Cid, error) {
 	return d.stored.Attachments(ctx)
+}
+
+// listsAttachment reports whether a commit of a private document refers to an attachment.
+func listsAttachment(b block.Block) bool {
+	c, _, err := commit.Decode(b)
+	if err != nil || c.Envelope == nil {
+		return false
+	}
+	control, err := commit.ParseControl(c)
+	return err == nil && len(control.Blobs) > 0
 }
 
 // StoredAttachments returns [Doc.Attachments] for each document with attachments in a replica's store. It writes

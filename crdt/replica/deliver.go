@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -13,7 +14,8 @@ import (
 
 // WaitDelivered waits until another member or a keeper of a private document has the commits on disk, by default the current
 // heads. It retries until ctx ends, also while the replica is offline, and returns nil at once if the document has no
-// other member. The zero ID, which Update returns for no edits, is ignored.
+// other member. The zero ID, which Update returns for no edits, is ignored. If ctx ends while a keeper refuses, the error
+// names that keeper, and also matches [ErrQuota], [ErrNotServed] or [ErrKeeperFailed].
 //
 // It fails at once with [crdt.ErrMissing] for a commit that is not here, [crdt.ErrVersion] for a document that is not
 // private, and [ErrOffline] without a host. The error is [crdt.ErrRole] after a removal, and if a demotion has voided an
@@ -33,7 +35,7 @@ func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 			return err
 		}
 		if err := p.members.Deliver(ctx, d.replica.keeperClient, heads); err != nil {
-			return err
+			return p.withObstacle(err)
 		}
 		return p.members.CheckVoided(ctx, heads) // the delivery may have brought a demotion
 	})
@@ -41,6 +43,19 @@ func (d *Doc) WaitDelivered(ctx context.Context, heads ...commit.ID) error {
 		return fmt.Errorf("deliver commits of %s: %w", d.id, err)
 	}
 	return nil
+}
+
+// withObstacle puts a keeper's refusal before the error of a delivery that has run out of time.
+func (d *privateDoc) withObstacle(err error) error {
+	hasEnded := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+	circle := d.mesh.Circle()
+	if !hasEnded || circle == nil {
+		return err
+	}
+	if refusal := d.replica.keeperClient.Obstacle(d.id, circle.Keepers); refusal != nil {
+		return fmt.Errorf("%w; besides, %w", refusal, err)
+	}
+	return err
 }
 
 // WaitKept waits until a keeper has on disk the commits, by default the current heads, and every attachment of the

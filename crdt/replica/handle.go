@@ -38,6 +38,15 @@ func (h handle) Introduce(ctx context.Context, who peer.AddrInfo) error {
 	return p.members.Introduce(ctx, who)
 }
 
+func (h handle) NeedsKeeping(ctx context.Context, device commit.Author) bool {
+	p, ok := h.asPrivate()
+	if !ok {
+		return false
+	}
+	circle, _ := p.mesh.ReadCircle(ctx) // a damaged document has reported itself
+	return circle.Has(device) && !circle.Reads(device) && !h.place.IsDeleted(ctx)
+}
+
 func (h handle) Read(ctx context.Context, f func(*crdt.Doc, store.Tip)) error {
 	return h.stored.Read(ctx, f)
 }

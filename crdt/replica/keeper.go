@@ -56,7 +56,7 @@ func (r *Replica) openKeeping(ctx context.Context) (err error) {
 	}
 	device := keeper.Options{
 		Key: r.o.Key, Host: r.o.Host, Records: r.set.Records(), Attachments: o.Attachments, Logger: r.log,
-		Online: r.station.Online, OnFault: r.o.OnFault,
+		Online: r.station.Online, Contacts: r.station.Contacts, OnFault: r.o.OnFault,
 	}
 	if r.keeperClient, err = keeper.OpenClient(ctx, device, view[keeper.Original]{r}.Find); err != nil {
 		return err

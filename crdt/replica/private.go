@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -111,6 +112,11 @@ func (x *privateShelf) OfferAgain(doc commit.ID, member commit.Author) {
 	}
 }
 
+// CheckKeeper has a keeper asked why it lacks a document's version.
+func (x *privateShelf) CheckKeeper(doc commit.ID, keeper commit.Author) {
+	x.replica.keeperClient.CheckSoon(doc, keeper)
+}
+
 // resumeLoaded schedules the background work of the documents that were loaded before Run.
 func (x *privateShelf) resumeLoaded(ctx context.Context) {
 	for _, d := range x.loaded() {
@@ -155,6 +161,7 @@ func (d *privateDoc) Complete(c *stored.Change) error { return d.place.CompleteR
 // NoteReceived forwards the commits to the neighbours, and acts on any recovery among them.
 func (d *privateDoc) NoteReceived(ctx context.Context, turn stored.Turn, from peer.ID, c *stored.Change) {
 	applied := c.Report.Applied
+	d.mesh.NoteSupplier(from, applied, c.AppliedHeads)
 	d.mesh.Spread(from, applied, c.AppliedHeads)
 	d.place.Recovery().ReportLostWork(ctx, turn, applied)
 	d.reportLateWork(ctx, turn, c)
@@ -187,6 +194,9 @@ func (d *privateDoc) NoteWritten(c *stored.Change, heads []crdt.Head) {
 	d.place.MergeAgain(c)
 	if len(c.Own) > 0 {
 		d.mesh.Publish(c.Own, heads)
+	}
+	if slices.ContainsFunc(c.Own, listsAttachment) { // no comparison shows that a keeper has refused one
+		d.replica.keeperClient.CheckAllSoon(d.id, d.mesh.Circle())
 	}
 	d.noteChange()
 }

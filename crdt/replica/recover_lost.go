@@ -19,6 +19,9 @@ import (
 // [Doc.Reapply] takes it over, and a repeated recovery with a cut rejects it. The index of a workspace adds the
 // edits of all its documents that are here.
 func (d *Doc) LostWork(ctx context.Context) (w crdt.LostWork, err error) {
+	if d.isUndisputed() && !d.IsWorkspace() {
+		return w, cmp.Or(d.stored.Alive(), ctx.Err())
+	}
 	err = d.stored.Use(ctx, func(s *stored.State) (err error) { w, err = s.Core.LostWork(); return err })
 	space := d.place.Indexed()
 	if err != nil || space == nil {

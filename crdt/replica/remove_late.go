@@ -25,6 +25,9 @@ type LateWork struct {
 
 // LateWork returns the late work in this document since its last compaction. It can arrive with any change.
 func (d *Doc) LateWork(ctx context.Context) ([]LateWork, error) {
+	if d.isUndisputed() {
+		return nil, cmp.Or(d.stored.Alive(), ctx.Err())
+	}
 	late, err := stored.Query(ctx, &d.stored, func(s *stored.State) []crdt.LateWork { return s.Core.LateWork() })
 	if err != nil || len(late) == 0 {
 		return nil, err
@@ -50,6 +53,13 @@ func (w *Workspace) LateWork(ctx context.Context) (list []LateWork, err error) {
 		return nil, err
 	}
 	return list, nil
+}
+
+// isUndisputed reports whether the document is known to have neither lost nor late work, so that a list of thousands
+// need not load them.
+func (d *Doc) isUndisputed() bool {
+	p, ok := d.asPrivate()
+	return ok && p.mesh.IsUndisputed()
 }
 
 // reportLateWork tells a manager by the log that a change has brought late work.

@@ -70,6 +70,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/addrbook"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/confirm"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/contacts"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/departure"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/keeper"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/linked"
@@ -211,6 +212,9 @@ func (r *Replica) openDocs(ctx context.Context) error {
 	if r.confirmations, err = confirm.Open(ctx, r.set); err != nil {
 		return err
 	}
+	if r.station.Contacts, err = contacts.Open(ctx, r.set.Records(), view[linked.Doc]{r}.Knows, r.log); err != nil {
+		return err
+	}
 	r.mesh = meshsync.New(r.private.meshOptions())
 	r.spaces = spaces.NewSet(r.set, &r.station, r.mesh, library{r}, r.o.TrashTime)
 	r.departures = departure.Preparer{Set: r.set, Spaces: r.spaces, Attachments: r.o.Keep.Attachments}
@@ -251,7 +255,12 @@ func (r *Replica) Close() error {
 			return fmt.Errorf("close documents: %w", ErrInUpdate)
 		}
 	}
-	r.closing.Do(func() { r.set.Close(r.mesh.SaveCatalog) })
+	r.closing.Do(func() {
+		r.set.Close(func(ctx context.Context) {
+			r.mesh.SaveCatalog(ctx)
+			r.station.Contacts.Save(ctx)
+		})
+	})
 	return nil
 }
 

@@ -164,7 +164,7 @@ func (r *Replica) Online() bool {
 // again from its snapshot takes milliseconds.
 const idleTime = time.Minute
 
-// housekeepingLoop evicts idle private documents, saves the catalog and prunes the address book, until ctx ends.
+// housekeepingLoop evicts idle private documents, saves the catalog and prunes the books of members, until ctx ends.
 func (r *Replica) housekeepingLoop(ctx context.Context) {
 	var strangers map[commit.Author]bool
 	var uses stored.Uses
@@ -178,6 +178,8 @@ func (r *Replica) housekeepingLoop(ctx context.Context) {
 			strangers = nil
 		} else {
 			strangers = r.addresses.Prune(ctx, r.mesh.Knows, strangers)
+			r.station.Contacts.Prune(func(id commit.ID) bool { return r.byID(id) != nil })
 		}
+		r.station.Contacts.SaveIfDue(ctx)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/ipfs/go-datastore/query"
 
@@ -13,9 +14,11 @@ import (
 // Index holds the data that sync needs while a private document is not loaded. It is a cache, written later than the
 // commits: its members are valid only if Print is the fingerprint of the tip's heads.
 //
-// It is the value of the document's key under privatePrefix: version 1 (a byte), Print, Removal, RemovedBy, the number of
-// keepers (4 bytes, big-endian), the keepers and the devices.
+// It is the value of the document's key under privatePrefix: version 2 (a byte), Change (8 bytes), Supplier, Undisputed
+// (a byte), Print, Removal, RemovedBy, the number of keepers (4 bytes), the keepers and the devices. Numbers are big-endian.
+// Version 1 lacks the Notes.
 type Index struct {
+	Notes
 	Print            [16]byte
 	Devices, Keepers []commit.Author
 	// Removal is the amendment that has removed this device, if it is not in the log; else zero.
@@ -23,14 +26,27 @@ type Index struct {
 	RemovedBy commit.Author
 }
 
+// Notes describe the version that an Index is about. The zero value claims nothing.
+type Notes struct {
+	Change     uint64        // its number among the changes of all documents
+	Supplier   commit.Author // the member that has sent all its heads, or zero
+	Undisputed bool          // it has neither lost nor late work
+}
+
 const (
-	indexVersion    = 1
+	indexVersion    = 2
 	authorSize      = len(commit.Author{})
-	indexHeaderSize = 1 + 16 + len(commit.ID{}) + authorSize + 4
+	notesSize       = 8 + authorSize + 1
+	indexHeaderSize = 16 + len(commit.ID{}) + authorSize + 4
 )
 
 func (x *Index) encode() []byte {
-	b := append(append(append([]byte{indexVersion}, x.Print[:]...), x.Removal[:]...), x.RemovedBy[:]...)
+	var undisputed byte
+	if x.Undisputed {
+		undisputed = 1
+	}
+	b := binary.BigEndian.AppendUint64([]byte{indexVersion}, x.Change)
+	b = slices.Concat(b, x.Supplier[:], []byte{undisputed}, x.Print[:], x.Removal[:], x.RemovedBy[:])
 	b = binary.BigEndian.AppendUint32(b, uint32(len(x.Keepers)))
 	for _, list := range [][]commit.Author{x.Keepers, x.Devices} {
 		for _, a := range list {
@@ -41,10 +57,19 @@ func (x *Index) encode() []byte {
 }
 
 func decodeIndex(b []byte) (x Index, ok bool) {
-	if len(b) < indexHeaderSize || b[0] != indexVersion || (len(b)-indexHeaderSize)%authorSize != 0 {
+	switch {
+	case len(b) > notesSize && b[0] == indexVersion:
+		x.Notes = Notes{Change: binary.BigEndian.Uint64(b[1:]), Supplier: commit.Author(b[9:]), Undisputed: b[notesSize] == 1}
+		b = b[1+notesSize:]
+	case len(b) > 0 && b[0] == 1:
+		b = b[1:]
+	default:
 		return x, false
 	}
-	b = b[1:]
+	if len(b) < indexHeaderSize || (len(b)-indexHeaderSize)%authorSize != 0 {
+		return x, false
+	}
+
 	b = b[copy(x.Print[:], b):]
 	b = b[copy(x.Removal[:], b):]
 	b = b[copy(x.RemovedBy[:], b):]

@@ -22,7 +22,8 @@
 // \t/crdt/attachmentsums/<doc>            checksum of those roots
 // \t/crdt/dropped/<doc>                   commits that compaction removed: see crdt/replica/internal/dropped
 //
-// confirmation.go, derived.go, link.go, peers.go, horizon.go, trash.go and workspace.go describe their own keys.
+// confirmation.go, derived.go, link.go, peers.go, horizon.go, trash.go and workspace.go describe their own keys, and so does
+// crdt/replica/internal/contacts.
 //
 // Documents and commits are named by CID; hashes and numbers are in hex. The low eight bits of a
 // commit's number are its entry, the others its page.

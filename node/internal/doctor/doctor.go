@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/p2pnode/p2pnode/block"
+	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/net/addrfilter"
 	"github.com/p2pnode/p2pnode/internal/net/connstats"
@@ -32,7 +33,7 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
-// Doctor holds the parts of a node that the checks read. All but Disk, Stalled, Folders, Files, Restored, Keeping, Following and Network are required.
+// Doctor holds the parts of a node that the checks read. All but Disk, Stalled, Folders, Files, Restored, Peers, Keeping, Following and Network are required.
 type Doctor struct {
 	Blocks    block.Getter // local ones alone
 	Sizes     Sizer
@@ -46,8 +47,9 @@ type Doctor struct {
 	Standing  *peerscore.Book
 	Clocks    *p2phost.Clocks
 	Tickets   Tickets
-	Restored  func(context.Context) int // counts the documents whose members await a confirmation
-	Keeping   *Keeping                  // nil unless the node is a keeper of documents
+	Restored  func(context.Context) int                     // counts the documents whose members await a confirmation
+	Peers     func(context.Context) ([]replica.Peer, error) // the other devices of private documents
+	Keeping   *Keeping                                      // nil unless the node is a keeper of documents
 	Following func(context.Context) []FollowingPin
 	Network   // zero while the node is offline
 }
@@ -108,6 +110,9 @@ func (d *Doctor) checks(ctx context.Context) []check {
 	}
 	for _, f := range d.checkFollowing(ctx) {
 		list = append(list, check{"pins", func(context.Context) Finding { return f }})
+	}
+	for _, f := range d.checkSync(ctx) {
+		list = append(list, check{"sync", func(context.Context) Finding { return f }})
 	}
 	if d.Keeping != nil {
 		list = append(list, check{"keeper", d.checkKeeping})

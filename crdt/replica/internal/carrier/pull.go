@@ -54,6 +54,7 @@ func (x Source) Pull(ctx context.Context) (applied int, err error) {
 	if err != nil {
 		err = fmt.Errorf("pull %s from %s: %w", x.doc.id, x.from, err)
 	}
+	x.notePull(ctx, err)
 	return applied, err
 }
 

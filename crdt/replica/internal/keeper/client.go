@@ -45,6 +45,8 @@ type Original interface {
 	Amend(context.Context, crdt.Amendment) (commit.ID, error)
 	// Introduce records a member's addresses for sync.
 	Introduce(context.Context, peer.AddrInfo) error
+	// NeedsKeeping reports whether a device is its keeper, and should have it. One may drop a deleted document.
+	NeedsKeeping(context.Context, commit.Author) bool
 }
 
 // Client is a device as the user of keepers. It is safe for concurrent use.
@@ -54,9 +56,11 @@ type Client struct {
 	find    func(commit.ID) Original
 	notices *keep.Notices
 	wake    chan struct{} // a token when a notice may lack a courier
+	doubted chan struct{} // a token when there are doubts
 
-	mu       sync.Mutex // guards couriers; no other lock is taken under it
+	mu       sync.Mutex // guards the following; no other lock is taken under it
 	couriers map[commit.Author]*courier
+	doubts   map[commit.Author]commit.ID // the document to check at each keeper
 }
 
 // OpenClient reads the notices that are due. find is like [Library.Find].
@@ -65,6 +69,7 @@ func OpenClient(ctx context.Context, o Options, find func(commit.ID) Original) (
 	return &Client{
 		o: o, self: commit.AuthorOf(o.Key), find: find, notices: notices,
 		wake: make(chan struct{}, 1), couriers: make(map[commit.Author]*courier),
+		doubted: make(chan struct{}, 1), doubts: make(map[commit.Author]commit.ID),
 	}, err
 }
 
@@ -183,8 +188,10 @@ func (cl *Client) grantKeeper(ctx context.Context, d Original, card commit.Card,
 // request sends a request until the keeper's answer is final. Any status but OK is a refusal.
 func (cl *Client) request(ctx context.Context, d Original, keeper peer.AddrInfo, kind keep.Kind, heads []commit.ID) (keep.Reply, error) {
 	q := keep.Request{Kind: kind, Doc: d.ID(), Heads: heads[:min(len(heads), keep.HeadsMax)]}
+	device, _ := roster.Device(keeper.ID) // the zero key is no member
 	for pause := pauseMin; ; pause = backoff.Delay(pause, pauseMax, 1) {
 		reply, err := cl.requestOnce(ctx, d, keeper, q)
+		cl.noteAnswer(ctx, d, device, kind, reply, err)
 		switch {
 		case err != nil:
 			return reply, cmp.Or(ctx.Err(), err)

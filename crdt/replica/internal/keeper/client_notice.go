@@ -37,7 +37,11 @@ func (cl *Client) Run(ctx context.Context) {
 	defer onArrival(cl.o.Host, func(p peer.ID) {
 		device, _ := roster.Device(p) // a peer with another kind of key is no keeper
 		cl.hurry(device)
+		if !cl.o.Contacts.Get(device).Met.IsZero() { // a keeper may have restarted with more room
+			notify.Send(cl.doubted)
+		}
 	})()
+	tasks.Go(func() { cl.runChecks(ctx) })
 	tick := time.NewTicker(retryInterval)
 	defer tick.Stop()
 	cl.Prune(ctx)
@@ -47,6 +51,7 @@ func (cl *Client) Run(ctx context.Context) {
 		case <-cl.wake:
 		case <-tick.C:
 			cl.Prune(ctx)
+			notify.Send(cl.doubted)
 		case <-ctx.Done():
 			return
 		}
@@ -154,7 +159,11 @@ func (cl *Client) deliver(ctx context.Context, x keep.Notice) error {
 		return cl.notices.Done(ctx, x)
 	}
 	if x.Kind == keep.Inquire {
-		return cl.inquire(ctx, d, x)
+		err := cl.inquire(ctx, d, x)
+		if _, refused := errors.AsType[Refusal](err); refused { // it is no member yet, so no status lists it
+			cl.o.Logger.Warn("a keeper refuses a document", "doc", x.Doc, "err", err)
+		}
+		return err
 	}
 
 	var addrs []string

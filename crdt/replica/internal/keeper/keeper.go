@@ -24,6 +24,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/contacts"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
@@ -49,10 +50,11 @@ type Attachments interface {
 // Options describe the device on which a Server or a Client runs.
 type Options struct {
 	Key         ed25519.PrivateKey
-	Host        host.Host   // nil if Run is never called
-	Records     ds.Batching // for accounts and notices
-	Attachments Attachments // nil ignores attachments
-	Online      func() bool // reports whether the host may be used
+	Host        host.Host      // nil if Run is never called
+	Records     ds.Batching    // for accounts and notices
+	Attachments Attachments    // nil ignores attachments
+	Online      func() bool    // reports whether the host may be used
+	Contacts    *contacts.Book // gets the answers that a Client receives
 	OnFault     fault.Func
 	Logger      *slog.Logger
 }

@@ -75,6 +75,7 @@ func (d *Doc) Deliver(ctx context.Context, keepers *keeper.Client, heads []commi
 				return nil
 			}
 			d.mesh.Mesh().DialSoon(circle)
+			keepers.CheckAllSoon(d.id, circle)
 			if awaitsKeeper {
 				keepers.HurryAll()
 			}

@@ -24,6 +24,7 @@ type catalog struct {
 
 	mu       sync.Mutex // guards the following; no other lock is taken under it
 	table    *mesh.Table
+	changes  uint64 // the number of the last change: see progress.go
 	byTopic  map[[32]byte]*Doc
 	unread   map[*Doc]bool // must be loaded to get into the table
 	unsaved  map[*Doc]bool
@@ -38,6 +39,7 @@ type removalNotice struct {
 
 func (x *catalog) init(self commit.Author) {
 	x.wake, x.table = make(chan struct{}, 1), mesh.NewTable(self)
+	x.changes = 1 // so that a comparison of documents without a number differs from none
 	x.byTopic = make(map[[32]byte]*Doc)
 	x.unread, x.unsaved, x.removals = make(map[*Doc]bool), make(map[*Doc]bool), make(map[*Doc]removalNotice)
 }
@@ -136,6 +138,7 @@ func (d *Doc) IsMember(p peer.ID) bool {
 func (m *Mesh) LoadCatalog(ctx context.Context) error {
 	x := &m.catalog
 	return m.o.Set.Store.Indexes(ctx, func(id commit.ID, saved store.Index, tip store.Tip) {
+		x.changes = max(x.changes, saved.Change)
 		d := m.catalog.find(wire.Topic(id))
 		if d == nil {
 			return
@@ -146,6 +149,7 @@ func (m *Mesh) LoadCatalog(ctx context.Context) error {
 		if s := mesh.Summarize(id, store.IDs(tip.Heads)); s.Print == saved.Print {
 			x.table.SetMembers(id, mesh.Members{Devices: saved.Devices, Keepers: saved.Keepers})
 			x.table.SetSummary(id, s)
+			d.notes = saved.Notes
 			delete(x.unread, d)
 		}
 	})
@@ -196,8 +200,10 @@ func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 	if members != nil {
 		x.table.SetMembers(d.id, d.restriction.narrow(members))
 	}
+	d.noteDisputes(core, amended)
 	if x.table.Summary(d.id) != summary {
 		x.table.SetSummary(d.id, summary)
+		d.noteVersion()
 		x.unsaved[d] = true
 		if members != nil {
 			defer d.mesh.o.Set.NoteChanged()
@@ -252,7 +258,7 @@ func (m *Mesh) SaveCatalog(ctx context.Context) {
 	entries := make(map[commit.ID]store.Index)
 	x.mu.Lock()
 	for d := range x.unsaved {
-		e := store.Index{Removal: x.removals[d].amendment, RemovedBy: x.removals[d].by}
+		e := store.Index{Notes: d.notes, Removal: x.removals[d].amendment, RemovedBy: x.removals[d].by}
 		if c := x.table.Circle(d.id); c != nil && !d.owing.Load() { // else the next start loads it, and wraps the keys
 			e.Print, e.Devices, e.Keepers = x.table.Summary(d.id).Print, c.Devices, c.Keepers
 		}

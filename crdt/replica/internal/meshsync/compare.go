@@ -239,10 +239,12 @@ func (m *Mesh) noteFruitless(p *partner, d *Doc, seen mesh.Difference, err error
 	if err != nil && !station.IsDenied(err) {
 		return
 	}
+	circle := d.Circle()
 	if seen.Theirs == (wire.Digest{}) {
 		m.o.Relations.OfferAgain(d.id, p.author)
+	} else if circle.Has(p.author) && !circle.Reads(p.author) {
+		m.o.Relations.CheckKeeper(d.id, p.author)
 	}
-	circle := d.Circle()
 	m.partners.mu.Lock()
 	defer m.partners.mu.Unlock()
 	if p.fruitless == nil {
@@ -270,13 +272,14 @@ func (m *Mesh) retryFruitless(p *partner) {
 
 // requestComparison sends digests. listed is false if the peer needs finer buckets before it lists documents.
 func (m *Mesh) requestComparison(ctx context.Context, to peer.ID, buckets []wire.Digest) (c wire.Comparison, listed bool, err error) {
+	defer func() { m.noteComparison(ctx, to, buckets, c, listed, err) }()
 	st, status, err := m.o.Station.Exchange(ctx, to, wire.PrivateProtocol, wire.AppendCompare(nil, buckets))
 	if err != nil {
 		return c, false, err
 	}
 	defer st.Release()
 	if status != wire.OK && status != wire.Unclear {
-		return c, false, fmt.Errorf("compare documents: peer %s answers: %s", to, status)
+		return c, false, fmt.Errorf("compare documents: %w", m.o.Station.Refusal(to, status))
 	}
 	data, err := st.Rest(wire.ComparisonSizeMax)
 	if err != nil {
@@ -314,6 +317,7 @@ func (m *Mesh) AnswerCompare(st *stream.Stream, from peer.ID, request []byte) er
 			}
 		}
 		m.partners.mu.Unlock()
+		m.noteRequest(a, buckets, answer)
 		m.sessions.Greet(a) // a member compares when it starts, connects or goes online
 	}
 	_, err = st.Write(answer.Append([]byte{byte(status)}))

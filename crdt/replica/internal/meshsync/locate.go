@@ -102,13 +102,14 @@ func (m *Mesh) DialSoon(c *mesh.Circle) {
 
 // locate connects to a member at its remembered addresses. If that fails and the dial asks for a search, it tries the
 // addresses that other members and the Locator know.
-func (m *Mesh) locate(ctx context.Context, dial mesh.Dial) error {
+func (m *Mesh) locate(ctx context.Context, dial mesh.Dial) (err error) {
+	defer func(ctx context.Context) { m.noteDial(ctx, dial.To, err) }(ctx)
 	p := roster.Peer(dial.To)
 	shares := func(doc commit.ID) bool {
 		return withTable(m, func(t *mesh.Table) bool { return t.Circle(doc).Has(dial.To) })
 	}
 	tried := m.o.Addresses.Get(dial.To)
-	err := m.o.Locator.Dial(ctx, peer.AddrInfo{ID: p, Addrs: tried}, shares)
+	err = m.o.Locator.Dial(ctx, peer.AddrInfo{ID: p, Addrs: tried}, shares)
 	if err == nil || !dial.Search || errors.Is(err, dialerr.ErrNoHole) || dialerr.Of(err) == dialerr.Banned {
 		return err
 	}

@@ -14,6 +14,7 @@
 //	feed.go      news of commits, forwarded among neighbours
 //	compare.go   anti-entropy: one digest for all common documents
 //	report.go    one member's versions, for a removal that must have them
+//	progress.go  the versions that each member is known to have
 //	restrict.go  the members of a workspace, which narrow those of its documents
 //	locate.go    finding and dialling members
 //	presence.go  presence, which travels in the feeds
@@ -52,6 +53,8 @@ type Relations interface {
 	IndexOf(ctx context.Context, doc commit.ID) commit.ID
 	// OfferAgain hears of a member that lacks a document. A keeper is then offered it.
 	OfferAgain(doc commit.ID, member commit.Author)
+	// CheckKeeper hears of a keeper whose version a pull has left different. It may have refused this device's commits.
+	CheckKeeper(doc commit.ID, keeper commit.Author)
 }
 
 // Options configure a Mesh. They are required unless noted.
@@ -76,6 +79,7 @@ type Mesh struct {
 func New(o Options) *Mesh {
 	m := &Mesh{o: o}
 	m.catalog.init(commit.AuthorOf(o.Set.Key))
+	m.catalog.changes = max(m.catalog.changes, o.Station.Contacts.LastChange())
 	m.partners.init()
 	m.sessions = sessions.NewHub(sessions.Options{Key: o.Set.Key, Online: o.Station.Online, Audience: m.presenceAudience, Offer: m.offer})
 	return m
@@ -101,6 +105,10 @@ type Doc struct {
 	owing   atomic.Bool // a reader lacks a key that this node has
 
 	restriction restriction
+
+	// The catalog's mu guards the following.
+	notes     store.Notes
+	recovered bool // the recovery key has revoked a role
 }
 
 // NewDoc returns the sync of a document, which begins with [Doc.Add].

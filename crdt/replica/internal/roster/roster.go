@@ -150,6 +150,16 @@ func Revocations(core *crdt.Doc) (n uint32) {
 	return n
 }
 
+// HasRecovery reports whether the recovery key has revoked any role.
+func HasRecovery(core *crdt.Doc) bool {
+	for a := range amendments(core) {
+		if a.Revocation != nil && core.Role(a.Author) == commit.Recovery {
+			return true
+		}
+	}
+	return false
+}
+
 // Revoke ends all grants of the devices that x names, and makes others in their place. A device may hold grants under
 // several persons, and a revocation of one person leaves the rest.
 func Revoke(core *crdt.Doc, amend func(crdt.Amendment) error, x crdt.Removal, grants []commit.Grant) error {

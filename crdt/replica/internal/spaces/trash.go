@@ -289,3 +289,13 @@ func (w *Workspace) sign(ctx context.Context, fate workspace.Fate, ids []commit.
 	})
 	return err
 }
+
+// IsDeleted reports whether the document belongs to a workspace, and is no longer in use there.
+func (d *Doc) IsDeleted(ctx context.Context) bool {
+	w := d.FindWorkspace(ctx)
+	if w == nil {
+		return false
+	}
+	l, err := w.listing(ctx)
+	return err == nil && !w.isInUse(l, d.id)
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/contacts"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
@@ -30,6 +31,8 @@ type Options struct {
 type Station struct {
 	Options // whose Host obeys the Switch
 	Switch  netswitch.Switch
+	// Contacts is set before any document is.
+	Contacts *contacts.Book
 
 	pulls   chan struct{} // a semaphore for outgoing pulls
 	serves  chan struct{}

@@ -16,7 +16,7 @@ func workspaceCommand(a *app) *cobra.Command {
 		workspaceLeaveCommand(a), workspaceTakeOverCommand(a), workspaceOwnNewCommand(a), workspaceOwnershipCommand(a))
 	cmd.Long = "A workspace is a set of private documents with the same members, keepers and recovery key. The commands\n" +
 		"of \"p2pnode doc\" take one of its documents by ID or as WORKSPACE/NAME, and fetch it if need be."
-	cmd.AddCommand(workspaceExportCommand(a), workspaceImportCommand(a))
+	cmd.AddCommand(workspaceExportCommand(a), workspaceImportCommand(a), workspaceCatchUpCommand(a))
 	cmd.AddCommand(workspaceListCommands(a)...)
 	cmd.AddCommand(workspaceChangeCommands(a)...)
 	cmd.AddCommand(workspaceTrashCommands(a)...)

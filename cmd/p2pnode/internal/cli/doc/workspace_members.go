@@ -86,15 +86,18 @@ func (a *app) removedFrom(b *env.Backend, workspace string, r control.WorkspaceR
 }
 
 func workspaceStatusCommand(a *app) *cobra.Command {
-	cmd := a.docAt(env.Reads(), "status WORKSPACE", "List the documents that a change of members has not reached", cobra.ExactArgs(1),
+	cmd := a.docAt(env.Reads(), "status WORKSPACE", "Show how sync goes, and the documents that a change of members has not reached", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			a.noteAllSpared(cmd.Context(), b, args[0])
 			s, err := b.WorkspaceStatus(cmd.Context(), args[0])
+			a.notePeers(s.Peers)
 			return a.settled(args[0], s, err)
 		})
 	cmd.Long = "Print \"complete\" if all documents have the workspace's members on this node. Otherwise print\n" +
 		"\"pending ID NEED NAME\" for each that has not, and exit with 3. So does \"void DEVICE ROLE\", for a member\n" +
-		"whose removal or demotion by this device a concurrent change of members has voided."
+		"whose removal or demotion by this device a concurrent change of members has voided.\n\n" +
+		"Standard error gets a line for each other member's device and keeper: its last contact, the number of\n" +
+		"documents in which it is behind, and any error with its remedy. With --json they are in \"peers\"."
 	return cmd
 }
 
