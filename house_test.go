@@ -27,7 +27,8 @@ var layers = [][]string{
 	{"exchange", "dht", "gossip", "crdt"},
 	{"internal/doc", "internal/transfer"},
 	{"node"},
-	{"gateway", "control", "kubo", "crdt/app"},
+	{"gateway", "control", "kubo"},
+	{"crdt/app"},
 	{"cmd", "examples", "deploy", "testground"},
 }
 

@@ -41,6 +41,8 @@ type Status struct {
 
 	// StandIn means a publisher of live folders that serves the repo only until a daemon starts.
 	StandIn bool `json:"stand_in,omitempty"`
+	// App means an app that has the repo open, and answers only the routes that read.
+	App bool `json:"app,omitempty"`
 
 	// Revision is the daemon's [Revision].
 	Revision int `json:"revision"`

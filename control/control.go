@@ -7,7 +7,8 @@
 //
 // A daemon serves the API on a Unix socket that only its owner can open, and
 // optionally on a loopback TCP port ([DialTCP]). Without a daemon, a command
-// calls the same handler in memory ([Local]).
+// calls the same handler in memory ([Local]). An app that has the repo open
+// serves the routes that read ([ServeApp], [DialApp]).
 //
 // The API changes state, so it never shares an origin with the gateway and
 // rejects cross-origin requests. It holds no policy: each route translates to
@@ -106,11 +107,8 @@ type server struct {
 func New(n *node.Node, o Options) http.Handler {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &server{node: n, options: o, started: time.Now()}
-	mux := http.NewServeMux()
-	for _, r := range s.routes() {
-		mux.Handle(r.method+" "+pathPrefix+r.path, r.serve)
-	}
-	return &guard{token: o.Token, inner: withRevisions(tracing.Control(o.TracerProvider, mux))}
+	traced := tracing.Control(o.TracerProvider, muxOf(s.routes()))
+	return &guard{token: o.Token, inner: withRevisions(traced, http.NotFound)}
 }
 
 // Server returns an HTTP server for h, with a header timeout and size limit.

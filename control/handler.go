@@ -73,6 +73,9 @@ func (s *server) openDoc(ctx context.Context, r *request) (*replica.Doc, error) 
 	if err != nil {
 		return nil, err
 	}
+	if s.options.Status.App {
+		return openKnown(ctx, docs, r.text("doc"))
+	}
 	return docs.Open(ctx, r.text("doc"))
 }
 

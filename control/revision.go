@@ -19,8 +19,8 @@ const revisionPrefix = pathPrefix + "rev/"
 // checkedPrefix begins the paths of a client that needs a daemon of its own revision, or of a later one.
 func checkedPrefix() string { return revisionPrefix + strconv.Itoa(Revision) + "/" }
 
-// withRevisions also serves the routes of h below the prefix of each revision up to this one.
-func withRevisions(h http.Handler) http.Handler {
+// withRevisions also serves the routes of h below the prefix of each revision up to this one, and later ones by newer.
+func withRevisions(h http.Handler, newer http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		rest, named := strings.CutPrefix(r.URL.Path, revisionPrefix)
 		if !named {
@@ -30,7 +30,7 @@ func withRevisions(h http.Handler) http.Handler {
 
 		number, route, _ := strings.Cut(rest, "/")
 		if needed, err := strconv.ParseUint(number, 10, 32); err != nil || needed > Revision {
-			http.NotFound(w, r)
+			newer(w, r)
 			return
 		}
 

@@ -19,66 +19,44 @@ type route struct {
 // routes returns all routes. The file named above a group has its types, its client methods and its handlers, in that
 // order.
 func (s *server) routes() []route {
-	return slices.Concat(s.nodeRoutes(), s.fileRoutes(), s.docRoutes(), s.memberRoutes())
+	return slices.Concat(s.readingRoutes(), s.nodeRoutes(), s.fileRoutes(), s.docRoutes(), s.memberRoutes())
 }
 
-func (s *server) nodeRoutes() []route {
+func muxOf(routes []route) *http.ServeMux {
+	mux := http.NewServeMux()
+	for _, r := range routes {
+		mux.Handle(r.method+" "+pathPrefix+r.path, r.serve)
+	}
+	return mux
+}
+
+// readingRoutes returns the GET routes. They stand apart, so that an app links no others: see ServeApp.
+func (s *server) readingRoutes() []route {
 	return []route{
 		// api_daemon.go
 		{"GET", "id", s.events(s.id)},
 		{"GET", "status", s.events(s.status)},
-		{"POST", "stop", s.events(s.stop)},
-		{"POST", "ui", s.events(s.page)},
 		{"GET", "limits", s.events(s.limits)},
-		{"POST", "limits", s.events(s.setLimits)},
 		{"GET", "doctor", s.events(s.doctor)},
 		// api_stat.go
 		{"GET", "stat", s.events(s.stat)},
-		// api_pprof.go
-		{"POST", "pprof", s.events(endless(s.pprof))},
 		// api_peers.go
 		{"GET", "peers", s.events(s.peers)},
-		{"POST", "peers/connect", s.events(s.connect)},
 		{"GET", "peers/score", s.events(s.scores)},
-		{"POST", "peers/ban", s.events(with((*params).peer, s.ban))},
-		{"POST", "peers/allow", s.events(with((*params).peer, s.allow))},
 		// api_peering.go
 		{"GET", "peering", s.events(s.peering)},
-		{"POST", "peering/add", s.events(s.addPeering)},
-		{"POST", "peering/rm", s.events(with((*params).peer, s.removePeering))},
 		// api_relay.go
 		{"GET", "relay", s.events(s.relay)},
-		{"POST", "relay", s.events(s.setRelay)},
 		// api_provide.go
 		{"GET", "find", s.events(with((*params).cid, s.find))},
-		{"POST", "provide", s.events(with((*params).cid, s.provide))},
-		{"POST", "provide/all", s.events(s.provideAll)},
-		{"POST", "offer", s.events(s.offer)},
 		{"GET", "offers", s.events(endless(with(flag("follow"), s.offers)))},
 		// api_names.go
 		{"GET", "key/ls", s.events(listed(s.keys))},
-		{"POST", "key/gen", s.events(s.generateKey)},
-		{"POST", "key/import", s.upload(s.importKey)},
-		{"POST", "key/export", s.events(with(flag("pem"), s.exportKey))},
-		{"POST", "key/rename", s.events(with(flag("replace"), s.renameKey))},
-		{"POST", "key/rm", s.events(s.removeKey)},
 		{"GET", "name/ls", s.events(listed(s.names))},
-		{"POST", "name/publish", s.events(s.publishName)},
 		{"GET", "name/resolve", s.events(s.resolveName)},
 		// api_pubsub.go
-		{"POST", "pubsub/pub", s.upload(s.publishMessage)},
-		{"POST", "pubsub/sub", s.events(endless(checked(s.subscribe)))},
 		{"GET", "pubsub/ls", s.events(listed(s.topics))},
 		{"GET", "pubsub/peers", s.events(listed(s.topicPeers))},
-	}
-}
-
-func (s *server) fileRoutes() []route {
-	return []route{
-		// api_add.go
-		{"POST", "add", s.upload(s.add)},
-		// loan.go
-		{"POST", "loan", s.loan},
 		// api_inplace.go
 		{"GET", "in-place", s.events(with((*params).cid, s.inPlace))},
 		{"GET", "room", s.events(s.room)},
@@ -89,6 +67,118 @@ func (s *server) fileRoutes() []route {
 		{"GET", "ls", s.events(with((*params).path, s.list))},
 		{"GET", "entry", s.events(with((*params).path, s.entry))},
 		{"GET", "diff", s.events(with((*params).path, s.diff))},
+		// api_downloads.go
+		{"GET", "transfers", s.events(s.transfers)},
+		{"GET", "downloads/ls", s.events(s.downloads)},
+		{"GET", "progress", s.events(s.progress)},
+		// api_car.go
+		{"GET", "car/export", s.data(s.carExport)},
+		// api_pin.go
+		{"GET", "pin/ls", s.events(s.pins)},
+		// api_share.go
+		{"GET", "shares/ls", s.events(s.shares)},
+		{"GET", "shares/ticket", s.events(with((*params).cid, s.ticket))},
+		// api_live.go
+		{"GET", "live/exclusions", s.events(checked(s.exclusions))},
+		// api_live_copies.go
+		{"GET", "live/followers", s.events(checked(s.followers))},
+		{"GET", "live/copies", s.events(checked(s.copies))},
+		{"GET", "live/versions", s.events(checked(s.liveVersions))},
+		// api_web.go
+		{"GET", "links/ls", s.events(listed(s.links))},
+		// api_doc.go
+		{"GET", "doc/ls", s.events(s.onReplica(s.docList))},
+		// api_doc_values.go
+		{"GET", "doc/get", s.events(onDocWith(s, (*params).keys, s.docGet))},
+		{"GET", "doc/at", s.events(s.docAt)},
+		{"GET", "doc/watch", s.events(endless(s.onDoc(s.docWatch)))},
+		// api_doc_history.go
+		{"GET", "doc/log", s.events(s.onDoc(s.docLog))},
+		{"GET", "doc/export", s.data(s.docExport)},
+		// api_doc_attach.go
+		{"GET", "doc/cat", s.data(s.docCat)},
+		{"GET", "doc/attachments", s.events(s.onDoc(s.docAttachments))},
+		{"GET", "doc/attachments/missing", s.events(s.docMissingAttachments)},
+		{"GET", "doc/download", s.data(s.docDownload)},
+		// api_doc_app.go
+		{"GET", "doc/read", s.events(s.onCachedDoc(s.docRead))},
+		{"GET", "doc/changes", s.events(endless(s.onCachedDoc(docChanges)))},
+		{"GET", "doc/cursor", s.events(s.onCachedDoc(docCursor))},
+		{"GET", "doc/locate", s.events(s.onCachedDoc(docLocate))},
+		{"GET", "doc/delta", s.events(s.onCachedDoc(s.docReadDelta))},
+		{"GET", "doc/deltas", s.events(endless(s.onCachedDoc(docDeltas)))},
+		// api_doc_presence.go
+		{"GET", "doc/presences", s.events(endless(s.onDoc(s.docPresences)))},
+		{"GET", "doc/online", s.events(s.onReplica(s.docOnline))},
+		// api_doc_members.go
+		{"GET", "doc/members", s.events(s.onDoc(s.docMembers))},
+		// api_workspace.go
+		{"GET", "workspace/ls", s.events(s.onReplica(workspaceList))},
+		{"GET", "workspace/watch", s.events(endless(s.onWorkspace(workspaceWatch)))},
+		{"GET", "workspace/docs", s.events(s.onWorkspace(workspaceDocs))},
+		{"GET", "workspace/status", s.events(s.onWorkspace(workspaceStatus))},
+		// api_workspace_files.go
+		{"GET", "workspace/export", s.data(s.workspaceExport)},
+		// api_workspace_trash.go
+		{"GET", "workspace/trash", s.events(s.onWorkspace(workspaceTrash))},
+		// api_workspace_twins.go
+		{"GET", "workspace/twins", s.events(s.onWorkspace(workspaceTwins))},
+		// api_workspace_about.go
+		{"GET", "workspace/title", s.events(s.onWorkspace(workspaceTitle))},
+		{"GET", "workspace/former", s.events(s.onWorkspace(workspaceFormer))},
+		{"GET", "workspace/creator", s.events(s.onWorkspace(workspaceCreator))},
+		{"GET", "workspace/delivery", s.events(s.onWorkspace(workspaceDelivery))},
+		// api_workspace_ownership.go
+		{"GET", "workspace/ownership", s.events(s.onWorkspace(workspaceOwnership))},
+		// api_device.go
+		{"GET", "device/ls", s.events(s.onReplica(s.deviceList))},
+		{"GET", "card", s.events(s.onReplica(s.card))},
+		// api_keeper.go
+		{"GET", "doc/keeper/ls", s.events(s.onDoc(s.docKeepers))},
+		{"GET", "keeper/ls", s.events(s.onReplica(s.keptDocs))},
+	}
+}
+
+func (s *server) nodeRoutes() []route {
+	return []route{
+		// api_daemon.go
+		{"POST", "stop", s.events(s.stop)},
+		{"POST", "ui", s.events(s.page)},
+		{"POST", "limits", s.events(s.setLimits)},
+		// api_pprof.go
+		{"POST", "pprof", s.events(endless(s.pprof))},
+		// api_peers.go
+		{"POST", "peers/connect", s.events(s.connect)},
+		{"POST", "peers/ban", s.events(with((*params).peer, s.ban))},
+		{"POST", "peers/allow", s.events(with((*params).peer, s.allow))},
+		// api_peering.go
+		{"POST", "peering/add", s.events(s.addPeering)},
+		{"POST", "peering/rm", s.events(with((*params).peer, s.removePeering))},
+		// api_relay.go
+		{"POST", "relay", s.events(s.setRelay)},
+		// api_provide.go
+		{"POST", "provide", s.events(with((*params).cid, s.provide))},
+		{"POST", "provide/all", s.events(s.provideAll)},
+		{"POST", "offer", s.events(s.offer)},
+		// api_names.go
+		{"POST", "key/gen", s.events(s.generateKey)},
+		{"POST", "key/import", s.upload(s.importKey)},
+		{"POST", "key/export", s.events(with(flag("pem"), s.exportKey))},
+		{"POST", "key/rename", s.events(with(flag("replace"), s.renameKey))},
+		{"POST", "key/rm", s.events(s.removeKey)},
+		{"POST", "name/publish", s.events(s.publishName)},
+		// api_pubsub.go
+		{"POST", "pubsub/pub", s.upload(s.publishMessage)},
+		{"POST", "pubsub/sub", s.events(endless(checked(s.subscribe)))},
+	}
+}
+
+func (s *server) fileRoutes() []route {
+	return []route{
+		// api_add.go
+		{"POST", "add", s.upload(s.add)},
+		// loan.go
+		{"POST", "loan", s.loan},
 		// api_mount.go
 		{"POST", "hold", s.events(endless(with((*params).cid, s.hold)))},
 		// api_url.go
@@ -98,16 +188,11 @@ func (s *server) fileRoutes() []route {
 		{"POST", "assemble", s.events(s.assemble)},
 		{"POST", "assemble/{step}", s.events(s.assembleStep)},
 		// api_downloads.go
-		{"GET", "transfers", s.events(s.transfers)},
-		{"GET", "downloads/ls", s.events(s.downloads)},
 		{"POST", "downloads/rm", s.events(with((*params).cid, s.removeDownload))},
-		{"GET", "progress", s.events(s.progress)},
 		// api_car.go
 		{"POST", "car/import", s.upload(checked(s.carImport))},
 		{"POST", "car/import-parts", s.upload(checked(s.carImportParts))},
-		{"GET", "car/export", s.data(s.carExport)},
 		// api_pin.go
-		{"GET", "pin/ls", s.events(s.pins)},
 		{"POST", "pin/add", s.events(with((*params).path, s.pin))},
 		{"POST", "pin/update", s.events(s.updatePin)},
 		{"POST", "pin/rm", s.events(with((*params).cid, s.unpin))},
@@ -116,38 +201,30 @@ func (s *server) fileRoutes() []route {
 		{"POST", "verify", s.events(s.verify)},
 		{"POST", "backup", s.data(s.backup)},
 		// api_share.go
-		{"GET", "shares/ls", s.events(s.shares)},
 		{"POST", "shares/rm", s.events(with((*params).cid, s.unshare))},
 		{"POST", "tickets/withdraw", s.events(s.withdraw)},
 		{"POST", "shares/tell", s.events(s.tellReceivers)},
 		{"POST", "shares/resume", s.events(with((*params).cid, s.resumeShare))},
 		{"POST", "tickets/resume", s.events(s.resumeTicket)},
-		{"GET", "shares/ticket", s.events(with((*params).cid, s.ticket))},
 		{"POST", "tickets/browser", s.events(s.browserTicket)},
 		{"POST", "tickets/open", s.events(s.openTicket)},
 		{"POST", "routes/add", s.events(with(flag("port-mapping"), s.addRoutes))},
 		// api_receipt.go
 		{"POST", "tickets/receipt", s.events(with((*params).cid, s.confirmDownload))},
 		// api_live.go
-		{"GET", "live/exclusions", s.events(checked(s.exclusions))},
 		{"POST", "live/exclusions", s.eventsUpTo(exclusionsBytesMax, checked(s.setExclusions))},
 		{"POST", "live/move", s.events(checked(s.moveLive))},
 		{"POST", "live/newest", s.events(checked(s.newest))},
 		{"POST", "live/follow", s.events(endless(checked(s.follow)))},
 		{"POST", "live/pin", s.events(checked(s.pinNewest))},
 		{"POST", "live/unpin", s.events(checked(s.unpinNewest))},
-
 		// api_live_copies.go
-		{"GET", "live/followers", s.events(checked(s.followers))},
-		{"GET", "live/copies", s.events(checked(s.copies))},
 		{"POST", "live/copies", s.events(s.wantCopies)},
 		{"POST", "live/wait", s.events(endless(s.waitCopies))},
 		{"POST", "live/forget", s.events(s.forgetFollower)},
-		{"GET", "live/versions", s.events(checked(s.liveVersions))},
 		{"POST", "live/revert", s.events(s.revertLive)},
 		// api_web.go
 		{"POST", "tickets/web", s.events(checked(s.webLink))},
-		{"GET", "links/ls", s.events(listed(s.links))},
 		// api_tunnel.go
 		{"POST", "links/tunnel", s.tunnel},
 	}
@@ -156,7 +233,6 @@ func (s *server) fileRoutes() []route {
 func (s *server) docRoutes() []route {
 	return []route{
 		// api_doc.go
-		{"GET", "doc/ls", s.events(s.onReplica(s.docList))},
 		{"POST", "doc/create", s.events(s.docCreate)},
 		{"POST", "doc/fork", s.events(s.docFork)},
 		{"POST", "doc/create-private", s.events(s.docCreatePrivate)},
@@ -164,11 +240,8 @@ func (s *server) docRoutes() []route {
 		{"POST", "doc/open", s.events(s.onReplica(s.docOpen))},
 		{"POST", "doc/forget", s.events(s.onReplica(s.docForget))},
 		// api_doc_values.go
-		{"GET", "doc/get", s.events(onDocWith(s, (*params).keys, s.docGet))},
-		{"GET", "doc/at", s.events(s.docAt)},
 		{"POST", "doc/set", s.eventsUpTo(opsBytesMax, s.docSet)},
 		{"POST", "doc/rm", s.events(onDocWith(s, (*params).place, s.docRemove))},
-		{"GET", "doc/watch", s.events(endless(s.onDoc(s.docWatch)))},
 		{"POST", "doc/text", s.upload(s.docText)},
 		// api_doc_confirm.go
 		{"POST", "doc/confirm", s.events(s.onDoc(s.docConfirm))},
@@ -177,34 +250,20 @@ func (s *server) docRoutes() []route {
 		// api_doc_history.go
 		{"POST", "doc/compact", s.events(onDocWith(s, flag("now"), s.docCompact))},
 		{"POST", "doc/rebuild", s.events(s.docRebuild)},
-		{"GET", "doc/log", s.events(s.onDoc(s.docLog))},
 		{"POST", "doc/import", s.upload(s.onReplica(s.docImport))},
-		{"GET", "doc/export", s.data(s.docExport)},
 		// api_doc_attach.go
 		{"POST", "doc/attach", s.upload(onDocWith(s, (*params).place, s.docAttach))},
-		{"GET", "doc/cat", s.data(s.docCat)},
-		{"GET", "doc/attachments", s.events(s.onDoc(s.docAttachments))},
-		{"GET", "doc/attachments/missing", s.events(s.docMissingAttachments)},
 		{"POST", "doc/attachments/fetch", s.events(s.onDoc(s.docFetchAttachments))},
 		{"POST", "doc/attachments/policy", s.events(s.docAttachmentPolicy)},
 		{"POST", "doc/upload", s.upload(s.onCachedDoc(s.docUpload))},
-		{"GET", "doc/download", s.data(s.docDownload)},
 		// api_doc_app.go
-		{"GET", "doc/read", s.events(s.onCachedDoc(s.docRead))},
-		{"GET", "doc/changes", s.events(endless(s.onCachedDoc(docChanges)))},
 		{"POST", "doc/undo", s.events(s.onCachedDoc(revert((*doctree.Undoer).Undo)))},
 		{"POST", "doc/redo", s.events(s.onCachedDoc(revert((*doctree.Undoer).Redo)))},
-		{"GET", "doc/cursor", s.events(s.onCachedDoc(docCursor))},
-		{"GET", "doc/locate", s.events(s.onCachedDoc(docLocate))},
 		{"POST", "doc/wait", s.events(s.onCachedDoc(docWait))},
 		{"POST", "doc/edit", s.upload(s.onCachedDoc(docEdit))},
-		{"GET", "doc/delta", s.events(s.onCachedDoc(s.docReadDelta))},
 		{"POST", "doc/delta", s.upload(s.onCachedDoc(docEditDelta))},
-		{"GET", "doc/deltas", s.events(endless(s.onCachedDoc(docDeltas)))},
 		// api_doc_presence.go
 		{"POST", "doc/presence", s.events(s.docSetPresence)},
-		{"GET", "doc/presences", s.events(endless(s.onDoc(s.docPresences)))},
-		{"GET", "doc/online", s.events(s.onReplica(s.docOnline))},
 		{"POST", "doc/online", s.events(s.docSetOnline)},
 	}
 }
@@ -213,7 +272,6 @@ func (s *server) memberRoutes() []route {
 	return []route{
 		// api_doc_members.go
 		{"POST", "doc/share", s.events(s.ownersIfPrivate(s.docShare))},
-		{"GET", "doc/members", s.events(s.onDoc(s.docMembers))},
 		{"POST", "doc/grant", s.events(s.ownersIfPrivate(s.docGrant))},
 		{"POST", "doc/invite", s.events(s.docInvite)},
 		{"POST", "doc/role", s.events(s.docRole)},
@@ -224,57 +282,41 @@ func (s *server) memberRoutes() []route {
 		{"POST", "doc/reapply", s.events(s.docReapply)},
 		// api_workspace.go
 		{"POST", "workspace/create", s.events(s.workspaceCreate)},
-		{"GET", "workspace/ls", s.events(s.onReplica(workspaceList))},
-		{"GET", "workspace/watch", s.events(endless(s.onWorkspace(workspaceWatch)))},
-		{"GET", "workspace/docs", s.events(s.onWorkspace(workspaceDocs))},
 		{"POST", "workspace/add", s.events(s.onWorkspace(workspaceAdd))},
 		{"POST", "workspace/rename", s.events(s.onWorkspace(workspaceRename))},
 		{"POST", "workspace/unlist", s.events(s.onWorkspace(workspaceUnlist))},
 		{"POST", "workspace/revoke", s.events(s.onWorkspace(workspaceRevoke))},
-		{"GET", "workspace/status", s.events(s.onWorkspace(workspaceStatus))},
 		{"POST", "workspace/settle", s.events(s.onWorkspace(workspaceSettle))},
 		{"POST", "workspace/keeper/wait", s.events(s.onWorkspace(workspaceWaitKept))},
 		{"POST", "workspace/forget", s.events(s.onWorkspace(workspaceForget))},
 		// api_workspace_files.go
 		{"POST", "workspace/copy", s.events(s.onWorkspace(s.workspaceCopy))},
 		{"POST", "doc/copy", s.events(s.docCopy)},
-		{"GET", "workspace/export", s.data(s.workspaceExport)},
 		{"POST", "workspace/import", s.upload(s.onWorkspace(s.workspaceImport))},
 		// api_workspace_trash.go
 		{"POST", "workspace/delete", s.events(s.onWorkspace(workspaceDelete))},
-		{"GET", "workspace/trash", s.events(s.onWorkspace(workspaceTrash))},
 		{"POST", "workspace/restore", s.events(s.onWorkspace(workspaceRestore))},
 		{"POST", "workspace/purge", s.events(s.onWorkspace(workspacePurge))},
 		// api_workspace_twins.go
-		{"GET", "workspace/twins", s.events(s.onWorkspace(workspaceTwins))},
 		{"POST", "workspace/merge", s.events(s.onWorkspace(workspaceMerge))},
 		// api_workspace_about.go
-		{"GET", "workspace/title", s.events(s.onWorkspace(workspaceTitle))},
 		{"POST", "workspace/title", s.events(s.onWorkspace(workspaceSetTitle))},
-		{"GET", "workspace/former", s.events(s.onWorkspace(workspaceFormer))},
-		{"GET", "workspace/creator", s.events(s.onWorkspace(workspaceCreator))},
-		{"GET", "workspace/delivery", s.events(s.onWorkspace(workspaceDelivery))},
 		{"POST", "workspace/wait", s.events(s.onWorkspace(workspaceWaitDelivered))},
 		// api_workspace_sync.go
 		{"POST", "workspace/catch-up", s.events(s.onWorkspace(workspaceCatchUp))},
 		// api_workspace_ownership.go
 		{"POST", "workspace/own-new", s.events(s.onWorkspace(workspaceOwnNew))},
-		{"GET", "workspace/ownership", s.events(s.onWorkspace(workspaceOwnership))},
 		// api_workspace_leave.go
 		{"POST", "workspace/leave", s.events(s.onWorkspace(workspaceLeave))},
 		{"POST", "workspace/take-over", s.events(s.onWorkspace(workspaceTakeOver))},
 		// api_device.go
 		{"POST", "device/link", s.events(with(flag("internet"), s.deviceLink))},
 		{"POST", "device/join", s.events(checked(s.deviceJoin))},
-		{"GET", "device/ls", s.events(s.onReplica(s.deviceList))},
 		{"POST", "device/unlink", s.events(s.deviceUnlink)},
-		{"GET", "card", s.events(s.onReplica(s.card))},
 		// api_keeper.go
-		{"GET", "doc/keeper/ls", s.events(s.onDoc(s.docKeepers))},
 		{"POST", "doc/keeper/add", s.events(s.docAddKeeper)},
 		{"POST", "doc/keeper/rm", s.events(onDocWith(s, (*params).peer, s.docRemoveKeeper))},
 		{"POST", "doc/keeper/wait", s.events(onDocWith(s, (*params).heads, s.docSynced))},
-		{"GET", "keeper/ls", s.events(s.onReplica(s.keptDocs))},
 		{"POST", "keeper/drop", s.events(s.dropKept)},
 	}
 }

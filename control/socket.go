@@ -40,8 +40,11 @@ func Listen(repo string) (net.Listener, error) {
 }
 
 // Dial returns a client of the daemon that serves repo, or ErrNoDaemon.
-func Dial(ctx context.Context, repo string) (*Client, error) {
-	path, elsewhere := sockfile.Path(repo)
+func Dial(ctx context.Context, repo string) (*Client, error) { return dialFolder(ctx, repo, repo) }
+
+// dialFolder connects to the owner of repo by the socket of one of its folders.
+func dialFolder(ctx context.Context, repo, folder string) (*Client, error) {
+	path, elsewhere := sockfile.Path(folder)
 	c, err := dialSocket(ctx, repo, path)
 	if err != nil || !elsewhere {
 		return c, err

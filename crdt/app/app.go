@@ -66,6 +66,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
@@ -161,7 +162,8 @@ type Options struct {
 type App struct {
 	node     *node.Node
 	docs     *replica.Replica
-	owned    bool // Close closes the node
+	owned    bool   // Close closes the node
+	unserve  func() // ends the answers to commands; nil without them
 	internet bool
 	keepers  []peer.AddrInfo
 	recovery *commit.Card
@@ -169,6 +171,9 @@ type App struct {
 }
 
 // Open starts a node that keeps its key and documents in the folder dir, or in memory for "". The App must be closed.
+//
+// While it is open, the user's p2pnode commands that only read work on dir, such as doctor and workspace status: see
+// [control.ServeApp]. An app that wants none opens the node itself, and calls [On].
 func Open(ctx context.Context, dir string, o Options) (_ *App, err error) {
 	a := &App{owned: true, internet: o.Internet, build: identifyBuild()}
 	for _, addr := range o.Keepers {
@@ -195,6 +200,15 @@ func Open(ctx context.Context, dir string, o Options) (_ *App, err error) {
 	if a.docs, err = a.node.Docs(); err != nil {
 		return nil, errors.Join(err, a.node.Close())
 	}
+	if dir == "" {
+		return a, nil
+	}
+
+	// The app works without its socket, which a sandbox may forbid.
+	a.unserve, err = control.ServeApp(a.node, dir)
+	if err != nil && o.Logger != nil {
+		o.Logger.Info("commands cannot read this repo while the app runs", "err", err)
+	}
 	return a, nil
 }
 
@@ -215,6 +229,9 @@ func On(n *node.Node) (*App, error) {
 func (a *App) Close() error {
 	if !a.owned {
 		return nil
+	}
+	if a.unserve != nil {
+		a.unserve()
 	}
 	return a.node.Close()
 }

@@ -31,6 +31,7 @@ const (
 	TokenName       = "api.token"
 	DenylistsFolder = "denylists"
 	StandInName     = "stand-in.lock"
+	AppFolder       = "app-socket"
 	FoldersName     = "folders.json"
 	FoldersFolder   = "folders"
 	UploadsFolder   = "upload-links"
@@ -78,6 +79,7 @@ func Files() []Entry {
 		{StandInName, Derived},          // held by an owner that gives way to a daemon
 		{"api.sock", Derived},           // the control socket of a running daemon
 		{"api.path", Derived},           // the socket's path, if that is elsewhere
+		{AppFolder, Derived},            // the same two of a running app
 		{"live-index-*", Derived},       // the hashes of a published folder's files, and a copy of its exclusions
 		{FoldersFolder, Derived},        // the consent to run each remembered folder, and their states
 		{"download-history-*", Derived}, // the files that downloads have written on this machine

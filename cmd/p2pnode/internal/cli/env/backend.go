@@ -21,13 +21,22 @@ type Backend struct {
 	Repo   string     // the folder of Node
 }
 
+// dial returns a client of the repo's daemon. A command that only reads also takes an app that has the repo open.
+func (a *Env) dial(ctx context.Context, dir string) (*control.Client, error) {
+	c, err := control.Dial(ctx, dir)
+	if errors.Is(err, control.ErrNoDaemon) && a.command != nil && OnlyReads(a.command) {
+		return control.DialApp(ctx, dir)
+	}
+	return c, err
+}
+
 // Daemon returns a client of the running daemon.
 func (a *Env) Daemon(ctx context.Context) (*control.Client, error) {
 	dir, err := a.DialableRepo()
 	if err != nil {
 		return nil, err
 	}
-	c, err := control.Dial(ctx, dir)
+	c, err := a.dial(ctx, dir)
 	if errors.Is(err, control.ErrNoDaemon) {
 		return nil, &control.Error{
 			Code:      control.CodeUnreachable,
@@ -46,7 +55,7 @@ func (a *Env) Open(ctx context.Context) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := control.Dial(ctx, dir)
+	c, err := a.dial(ctx, dir)
 	if err == nil {
 		return &Backend{Client: c, Online: true}, nil
 	}

@@ -57,6 +57,9 @@ func (a *app) printStatus(st control.Status) error {
 	if st.StandIn {
 		add("daemon", "none; that process publishes live folders, and serves the repo until a daemon starts")
 	}
+	if st.App {
+		add("daemon", "none; that process is an app, and answers only the commands that read")
+	}
 	add("up", time.Duration(st.UpNS).Round(time.Second).String())
 	add("version", st.Version)
 	add("limits", limitsText(st.Limits))
