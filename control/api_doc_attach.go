@@ -129,7 +129,7 @@ func (s *server) docAttach(ctx context.Context, r *request, d *replica.Doc, path
 	if err != nil {
 		return nil, err
 	}
-	edited, err := s.setValue(ctx, d, path, constant(docvalue.NewScalar(blob)))
+	edited, err := s.setValue(ctx, d, path, 0, constant(docvalue.NewScalar(blob)))
 	return Attached{edited, attachmentOf(path, blob, true)}, err
 }
 

@@ -124,7 +124,7 @@ func (m *merger) attempt(ctx context.Context, path []string, value valueFunc) (s
 		return saved, err
 	}
 	whole := NewReading(Pointer(path), nil)
-	saved.Edited, err = setTarget(ctx, m.doc, m.self, path, func(target docvalue.Target, tag docvalue.Tag) (*docvalue.Node, error) {
+	saved.Edited, err = setTarget(ctx, m.doc, m.self, path, len(m.Value), func(target docvalue.Target, tag docvalue.Tag) (*docvalue.Node, error) {
 		m.lacking, m.unread, m.texts, m.kept = nil, "", Readings{whole}, nil
 		v, err := value(target, tag)
 		if err != nil {

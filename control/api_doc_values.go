@@ -111,18 +111,22 @@ func (s *server) docGet(ctx context.Context, _ *request, d *replica.Doc, path []
 	return Value{Value: docvalue.PlainView(v), Locked: locked}, nil
 }
 
-// update makes one atomic edit and returns its last commit. Update comes first, since concurrent ones share a write
-// to disk.
-func update(ctx context.Context, d *replica.Doc, f func(*crdt.Tx) error) (Edited, error) {
-	id, err := d.Update(ctx, f)
-	if errors.Is(err, crdt.ErrFull) {
-		var ids []commit.ID
-		ids, err = d.Transact(ctx, "", func(tx *crdt.Tx, _ []replica.Step) error { return f(tx) })
-		if len(ids) > 0 {
-			id = ids[len(ids)-1]
+// oneCommitBytes is the size of a value up to which its edit probably fits in one commit.
+const oneCommitBytes = 32 << 10
+
+// update makes one atomic edit with a value of about size bytes, and returns its last commit. For a small one Update comes
+// first, since concurrent ones share a write to disk. For a large one it would only do the work twice.
+func update(ctx context.Context, d *replica.Doc, size int, f func(*crdt.Tx) error) (Edited, error) {
+	if size <= oneCommitBytes {
+		if id, err := d.Update(ctx, f); !errors.Is(err, crdt.ErrFull) {
+			return Edited{Commit: commitName(id)}, err
 		}
 	}
-	return Edited{Commit: commitName(id)}, err
+	ids, err := d.Transact(ctx, "", func(tx *crdt.Tx, _ []replica.Step) error { return f(tx) })
+	if len(ids) == 0 {
+		return Edited{}, err
+	}
+	return Edited{Commit: commitName(ids[len(ids)-1])}, err
 }
 
 // A valueFunc returns the value that replaces that of a target; nil deletes it.
@@ -136,18 +140,18 @@ func targetOf(ctx context.Context, d *replica.Doc, tx *crdt.Tx, path []string) (
 	return docvalue.NewTarget(tx, path, func(keys ...string) (any, bool, error) { return d.Get(ctx, keys...) })
 }
 
-// setValue changes the value at a path of the latest version.
-func (s *server) setValue(ctx context.Context, d *replica.Doc, path []string, f valueFunc) (Edited, error) {
+// setValue changes the value at a path of the latest version. For size, see update.
+func (s *server) setValue(ctx context.Context, d *replica.Doc, path []string, size int, f valueFunc) (Edited, error) {
 	docs, err := s.node.Docs()
 	if err != nil {
 		return Edited{}, err
 	}
-	return setTarget(ctx, d, docs.Author(), path, f)
+	return setTarget(ctx, d, docs.Author(), path, size, f)
 }
 
-func setTarget(ctx context.Context, d *replica.Doc, author commit.Author, path []string, f valueFunc) (Edited, error) {
+func setTarget(ctx context.Context, d *replica.Doc, author commit.Author, path []string, size int, f valueFunc) (Edited, error) {
 	tag, replaced := docvalue.TagOf(author), ""
-	edited, err := update(ctx, d, func(tx *crdt.Tx) error {
+	edited, err := update(ctx, d, size, func(tx *crdt.Tx) error {
 		target, err := targetOf(ctx, d, tx, path)
 		if err != nil {
 			return err
@@ -155,6 +159,9 @@ func setTarget(ctx context.Context, d *replica.Doc, author commit.Author, path [
 		v, err := f(target, tag)
 		if err != nil {
 			return fmt.Errorf("set %s: %w", docvalue.Describe(path), err)
+		}
+		if err := ctx.Err(); err != nil { // a large value has taken seconds, and its client may have left
+			return fmt.Errorf("set %s: nothing was changed: %w", docvalue.Describe(path), err)
 		}
 		replaced = docvalue.Replaced(target.Value(), v)
 		return target.Set(v, tag)
@@ -183,11 +190,11 @@ func (s *server) docSet(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.setValue(ctx, d, path, value)
+	return s.setValue(ctx, d, path, len(r.text("value")), value)
 }
 
 func (s *server) docRemove(ctx context.Context, _ *request, d *replica.Doc, path []string) (any, error) {
-	return s.setValue(ctx, d, path, constant(nil))
+	return s.setValue(ctx, d, path, 0, constant(nil))
 }
 
 func (s *server) docWatch(ctx context.Context, r *request, d *replica.Doc) (any, error) {
@@ -258,7 +265,7 @@ func (s *server) docText(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.setValue(ctx, d, path, constant(docvalue.New(docvalue.Text).WithText(body.String())))
+	return s.setValue(ctx, d, path, body.Len(), constant(docvalue.New(docvalue.Text).WithText(body.String())))
 }
 
 // lockedError is the answer to a read whose result may be among the locked commits. It says whether a key will come.

@@ -68,6 +68,9 @@ func (n *Node) MimicsAttachment() bool {
 // checkMimics refuses a value from JSON in which an attachment has become an ordinary object. That would print like the
 // original, and never open. One that the old value has in the same place stays.
 func checkMimics(old, v *Node) error {
+	if v.Type() == Scalar {
+		return nil
+	}
 	unchanged := old.MimicsAttachment() && printed(v.PlainJSON()) == printed(old.PlainJSON())
 	if v.MimicsAttachment() && !unchanged {
 		return fmt.Errorf("%w: attachment %.80q cannot be copied as JSON, which omits its key; leave it out, "+

@@ -21,7 +21,7 @@ const ScalarItemsMax = 1 << 14
 // convert writes the conversion that the draft's value under a key implies, if any. It returns base and now as they
 // are after the conversion, so that the caller writes only the rest of the edit.
 func (w writer) convert(key string, base, draft, now *Node) (_, _ *Node, err error) {
-	if w.replaces || w.holdsItems() {
+	if w.replaces || w.holdsItems() || base.below().Len() == 0 {
 		return base, now, nil
 	}
 	v := base.converted(key, draft.first(key))

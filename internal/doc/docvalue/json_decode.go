@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
+	"github.com/p2pnode/p2pnode/internal/base/ranked"
 )
 
 // Decoder reads values and operations in the JSON form.
@@ -81,7 +82,12 @@ func (d Decoder) scalars(list []any) ([]any, error) {
 // members fills an empty object or map.
 func (d Decoder) members(n *Node, m members) (*Node, error) {
 	escaped := n.Type() == Object
-	for _, name := range slices.Sorted(maps.Keys(m)) {
+	names := slices.Sorted(maps.Keys(m))
+	if escaped && !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "$") }) {
+		return d.plainObject(names, m)
+	}
+
+	for _, name := range names {
 		key := name
 		if escaped && isTag(key) {
 			return nil, fmt.Errorf("%w: the tag %.80q must be alone in its object; as a key it needs a second $", ErrValue, key)
@@ -98,6 +104,23 @@ func (d Decoder) members(n *Node, m members) (*Node, error) {
 		}
 	}
 	return n, nil
+}
+
+// plainObject builds an object in one pass, where With would copy a path of the tree for each key. The keys are sorted. None
+// begins with $, so none is escaped or reserved.
+func (d Decoder) plainObject(keys []string, m members) (*Node, error) {
+	values := make([]*Node, len(keys))
+	for i, key := range keys {
+		var err error
+		if values[i], err = d.node(m[key]); err == nil {
+			err = values[i].Err()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("key %.80q: %w", key, err)
+		}
+	}
+	children := ranked.Sorted(len(keys), func(i int) (name, *Node) { return name{keys[i], values[i].kind}, values[i] })
+	return &Node{kind: commit.Map, children: children}, nil
 }
 
 // tagged decodes an object whose only key is a tag, such as {"$text":"…"}.

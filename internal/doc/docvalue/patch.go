@@ -82,7 +82,7 @@ func (n *Node) become(want *Node, tag Tag) (_ *Node, err error) {
 	want = want.Flat()
 	t := want.Type()
 	switch {
-	case n.Flat().Type() != t:
+	case n.Flat().Type() != t, t == Object && n.below().Len() == 0:
 		return want, nil
 	case n.Type() != t:
 		// n is a list that is shown as an array, and stays a list.
