@@ -66,7 +66,9 @@ func (w *Workspace) Export(ctx context.Context, dir string, o ExportOptions) (in
 }
 
 // Import adds the documents in a folder from [Workspace.Export], and returns them. They get new IDs, which replace the
-// old ones in their content. It changes nothing if a name is taken ([ErrName]) or a file is invalid ([ErrNoExport]).
+// old ones in their content. One whose name is taken gets a number, as in "plan (2)".
+//
+// It changes nothing if a file is invalid ([ErrNoExport]), or if all names are taken, as in a repeated import ([ErrName]).
 func (w *Workspace) Import(ctx context.Context, dir string) ([]WorkspaceDoc, error) {
 	a := w.index.app
 	created, err := pagefiles.Import(ctx, a.node, w.space, a.docs.Author(), pagefiles.ReadFolder(dir))

@@ -229,8 +229,6 @@ func TestAnImportChangesNothingUnlessAllIsValid(t *testing.T) {
 		entry, page string
 		want        error
 	}{
-		"a name that is taken":   {`"name":"taken","file":"b.json"`, `{}`, app.ErrName},
-		"a name given twice":     {`"name":"a","file":"b.json"`, `{}`, app.ErrName},
 		"a name with a slash":    {`"name":"CI/CD","file":"b.json"`, `{}`, app.ErrName},
 		"a missing page":         {`"file":"c.json"`, `{}`, app.ErrNoExport},
 		"a truncated page":       {`"file":"b.json"`, `{"a":`, app.ErrNoExport},
@@ -256,6 +254,32 @@ func TestAnImportChangesNothingUnlessAllIsValid(t *testing.T) {
 		if docs := must(w.Docs(ctx)); len(docs) != 1 {
 			t.Fatalf("%s: the workspace has %v", name, docs)
 		}
+	}
+}
+
+func TestAnImportNumbersTakenNames(t *testing.T) {
+	ctx, dir := patient(t), t.TempDir()
+	w := must(device(t, "").CreateWorkspace(ctx, "acme"))
+	long := strings.Repeat("é", 127)
+	for _, name := range []string{"plan", long} {
+		must(app.CreateIn[Card](ctx, w, name))
+	}
+	var pages []string
+	for _, name := range []string{"plan", "plan (2)", "notes", "notes", long} {
+		pages = append(pages, fmt.Sprintf(`{"name":%q,"file":"page.json"}`, name))
+	}
+	check(os.WriteFile(filepath.Join(dir, "workspace.json"), []byte(`{"format":1,"pages":[`+strings.Join(pages, ",")+`]}`), 0o600))
+	check(os.WriteFile(filepath.Join(dir, "page.json"), []byte(`{"Title":"imported"}`), 0o600))
+
+	var names []string
+	for _, d := range must(w.Import(ctx, dir)) {
+		names = append(names, d.Name)
+	}
+	same(t, names, []string{"plan (3)", "plan (2)", "notes", "notes (2)", strings.Repeat("é", 125) + " (2)"})
+	same(t, must(must(app.LoadIn[Card](ctx, w, "plan")).Read(ctx)).Value.Title, "")
+
+	if _, err := w.Import(ctx, dir); !errors.Is(err, app.ErrName) || len(must(w.Docs(ctx))) != 7 {
+		t.Errorf("repeat the import: %v, and the workspace has %v", err, must(w.Docs(ctx)))
 	}
 }
 

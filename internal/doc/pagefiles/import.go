@@ -19,14 +19,14 @@ import (
 	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 	"github.com/p2pnode/p2pnode/internal/doc/quill"
-	"github.com/p2pnode/p2pnode/internal/fsio/filename"
 )
 
 // filesMax bounds the files of an import, each of which costs memory until the end.
 const filesMax = 1 << 20
 
-// Import adds the pages of an export to a workspace, as new documents by this device, the author. The error is
-// [replica.ErrName] if a name is taken. Once all files are checked, the end of ctx no longer stops it, and a page that
+// Import adds the pages of an export to a workspace, as new documents by this device, the author. A page whose name is
+// taken gets the first free one of "NAME (2)", "NAME (3)" and so on. If all names are taken the import is probably a repeat, and
+// the error is [replica.ErrName]. Once all files are checked, the end of ctx no longer stops it, and a page that
 // fails does not stop the others. The result has the pages that were created, also after an error.
 func Import[A io.ReadCloser](ctx context.Context, n Node[A], w *replica.Workspace, author commit.Author, files Files) ([]replica.WorkspaceDoc, error) {
 	if err := checkRole(ctx, w, author); err != nil {
@@ -96,20 +96,7 @@ func (im *importer) read(ctx context.Context, files Files, attach func(context.C
 
 // check refuses whatever would make a page fail, as far as that shows before it is written.
 func (im *importer) check(ctx context.Context) error {
-	present, err := im.workspace.Docs(ctx)
-	if err != nil {
-		return err
-	}
-	taken := make(map[string]bool)
-	for _, d := range present {
-		taken[filename.Key(d.Name)] = true
-	}
-
 	for _, p := range im.manifest.Pages {
-		if p.Name != "" && taken[filename.Key(p.Name)] {
-			return fmt.Errorf("another page has the name %q; rename that, or change the name in %s: %w", p.Name, manifestPath, replica.ErrName)
-		}
-		taken[filename.Key(p.Name)] = true
 		if err := replica.CheckName(p.Name); err != nil {
 			return fmt.Errorf("page %.80q: %w", p.Name, err)
 		}
@@ -126,7 +113,12 @@ func (im *importer) check(ctx context.Context) error {
 			return fmt.Errorf("%w: %s: %w", ErrMalformed, p.File, err)
 		}
 	}
-	return ctx.Err()
+
+	present, err := im.workspace.Docs(ctx)
+	if err != nil {
+		return err
+	}
+	return freeNames(im.manifest.Pages, present)
 }
 
 // rehearse writes a page into a document in memory, since only its edits show whether it exceeds a limit.

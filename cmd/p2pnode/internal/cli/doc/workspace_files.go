@@ -89,6 +89,7 @@ func workspaceImportCommand(a *app) *cobra.Command {
 			return a.End()
 		})
 	cmd.Long = "Add the documents and attachments in a folder from \"p2pnode workspace export\". The documents get new IDs,\n" +
-		"which replace the old ones in their content. Nothing changes if a name is taken or a file is invalid."
+		"which replace the old ones in their content. One whose name is taken gets a number, as in \"plan (2)\".\n" +
+		"Nothing changes if a file is invalid, or if all names are taken, as in a repeated import."
 	return cmd
 }
