@@ -41,6 +41,8 @@ type Doc struct {
 	Unconfirmed *Unconfirmed `json:"unconfirmed,omitempty"`
 	// Locked counts the commits that reads omit because a key is missing. A list of documents leaves it out.
 	Locked int `json:"locked,omitempty"`
+	// Deleted is set while the document is in the trash of its workspace. A list of documents leaves it out.
+	Deleted *DeletedDoc `json:"deleted,omitempty"`
 }
 
 // PrivateDoc is a new private document.
@@ -256,10 +258,14 @@ func (s *server) newPrivate(ctx context.Context, r *request, create func(*replic
 // docOf describes one document in full.
 func docOf(ctx context.Context, d *replica.Doc) (any, error) {
 	x, err := summaryOf(ctx, d)
-	if err == nil && x.Private && x.Damaged == "" {
-		x.Locked, err = d.Locked(ctx)
-		u, _ := d.Unconfirmed(ctx) // now that it is loaded; Locked has reported any failure
-		x.Unconfirmed = unconfirmedOf(u)
+	if err != nil || !x.Private || x.Damaged != "" {
+		return x, err
+	}
+	x.Locked, err = d.Locked(ctx)
+	u, _ := d.Unconfirmed(ctx) // now that it is loaded; Locked has reported any failure
+	x.Unconfirmed = unconfirmedOf(u)
+	if deleted, _ := d.Deleted(ctx); deleted != nil { // a damaged index must not lock its documents away
+		x.Deleted = new(deletedOf(*deleted))
 	}
 	return x, err
 }

@@ -24,7 +24,7 @@ type FormerMember struct {
 	Name    string   `json:"name,omitempty"` // as an app has stored it
 }
 
-// Creation says who has created a document of a workspace.
+// Creation says who has created or deleted a document of a workspace.
 type Creation struct {
 	Device string    `json:"device"`
 	Person string    `json:"person,omitempty"` // "" if the device's claim is in doubt

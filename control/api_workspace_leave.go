@@ -16,7 +16,7 @@ type LeaveOptions struct {
 
 // Left is the outcome of LeaveWorkspace.
 type Left struct {
-	Asked bool           `json:"asked"` // the request to be removed is delivered; a reader can make none
+	Asked bool           `json:"asked"` // the request to be removed is delivered; only a writer takes a reader's
 	Owned []WorkspaceDoc `json:"owned"` // by the member, so they need the recovery key after the removal
 }
 

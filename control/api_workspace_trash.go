@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 )
 
@@ -18,6 +19,8 @@ type DeletedDoc struct {
 	Expires time.Time `json:"expires"`
 	// Spared means that it is purged or expired, and stays on the node for edits that its deleter lacked, until it is purged there.
 	Spared bool `json:"spared,omitempty"`
+	// By says who has deleted it, and when. It is nil once the workspace's list is compacted.
+	By *Creation `json:"by,omitempty"`
 }
 
 // DeleteInWorkspace moves a document into the trash of all members.
@@ -47,11 +50,24 @@ func workspaceDelete(ctx context.Context, r *request, w *replica.Workspace) (any
 
 func workspaceTrash(ctx context.Context, r *request, w *replica.Workspace) (any, error) {
 	list, err := w.Trash(ctx)
-	now := time.Now().UTC().Truncate(time.Second)
-	deletedOf := func(d replica.DeletedDoc) DeletedDoc {
-		return DeletedDoc{workspaceDocOf(d.WorkspaceDoc), now.Add(d.Left.Truncate(time.Second)), d.Spared}
-	}
 	return nil, cmp.Or(sendAll(r.out, convert(list, deletedOf)), err)
+}
+
+func deletedOf(d replica.DeletedDoc) DeletedDoc {
+	expires := time.Now().UTC().Truncate(time.Second).Add(d.Left.Truncate(time.Second))
+	deleted := DeletedDoc{WorkspaceDoc: workspaceDocOf(d.WorkspaceDoc), Expires: expires, Spared: d.Spared}
+	if d.By.Unknown != "" {
+		return deleted
+	}
+
+	deleted.By = &Creation{Device: d.By.Author.String()}
+	if d.By.Person != (commit.Person{}) {
+		deleted.By.Person = d.By.Person.String()
+	}
+	if end := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC); d.By.Wall <= uint64(end.UnixMilli()) { // JSON has no later time
+		deleted.By.Time = time.UnixMilli(int64(d.By.Wall)).UTC()
+	}
+	return deleted
 }
 
 func workspaceRestore(ctx context.Context, r *request, w *replica.Workspace) (any, error) {

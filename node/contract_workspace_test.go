@@ -25,6 +25,7 @@ func workspaceMethods() []method {
 		{"replica.Replica.Workspaces", varies, nil},
 		{"replica.Workspace.Copy", varies, func(f *fixture) []any { return []any{must.Get(f.newWorkspace().Open(f.t.Context(), "plan")), ""} }},
 		{"replica.UnsentError.Error", 0, nil},
+		{"replica.Doc.Deleted", onPrivate, nil},
 		{"replica.Doc.Peers", onPrivate, nil},
 		{"replica.Replica.Peers", 0, nil},
 		{"replica.Workspace.CatchUp", 0, nil},

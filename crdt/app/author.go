@@ -72,14 +72,21 @@ func (d *Doc[T]) author(ctx context.Context, v Version, path []string, locate fu
 	if errors.Is(err, crdt.ErrMissing) { // the version is still in memory, but compacted
 		return Author{Unknown: Outdated}, nil
 	}
-	if err != nil || b.Unknown != "" {
-		return Author{Unknown: b.Unknown}, err
+	if err != nil {
+		return Author{}, err
+	}
+	return authorOf(b), nil
+}
+
+func authorOf(b crdt.Blame) Author {
+	if b.Unknown != "" {
+		return Author{Unknown: b.Unknown}
 	}
 	a := Author{Device: b.Author.String(), Time: timeOf(b.Wall)}
 	if b.Person != (commit.Person{}) {
 		a.Member = b.Person.String()
 	}
-	return a, nil
+	return a
 }
 
 // timeOf returns the time of a commit, or zero for one that is too late for JSON.

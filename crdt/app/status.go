@@ -106,6 +106,8 @@ type Status struct {
 	Missing []Blob
 	// Peers lists the other devices, keepers first, each with its last contact and any error, such as a full quota.
 	Peers []Peer `json:",omitempty"`
+	// Deleted is nil unless the document is in the trash of its workspace: see [Doc.WatchDeleted].
+	Deleted *DeletedDoc `json:",omitempty"`
 
 	// Blockers lists the writers that compaction waits for. Each must sync, or lose its right to write. After a removal
 	// it also lists the keepers that have not answered, which must return or be removed.
@@ -149,6 +151,9 @@ func (d *Doc[T]) Status(ctx context.Context) (status Status, err error) {
 		asking.Wait()
 	}
 	if status.Peers, err = d.namePeers(ctx, d.doc.Peers); err != nil {
+		return status, err
+	}
+	if status.Deleted, err = d.deleted(ctx); err != nil {
 		return status, err
 	}
 	if err := d.readCompaction(ctx, &status); err != nil {

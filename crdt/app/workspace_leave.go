@@ -15,7 +15,8 @@ type UnsentError = replica.UnsentError
 
 // Left is the outcome of [Workspace.Leave].
 type Left struct {
-	// Asked means that the request to be removed is delivered. A reader can make none, and must tell a manager.
+	// Asked means that the request to be removed is delivered. Only a writer takes that of a reader. If none was
+	// reachable, the reader must tell a manager.
 	Asked bool
 	// Owned lists the documents that the member owns. After the removal, an owner must call [Workspace.Settle]
 	// with the recovery key, or they stay read-only.

@@ -10,6 +10,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
 // Pull pulls from a peer.
@@ -54,3 +55,9 @@ func (d *Doc) Content(ctx context.Context) (content []crdt.Delta, ok bool) {
 	err := d.stored.UseSealed(ctx, func(s *stored.State) error { content = s.Core.PackedContent(); return nil })
 	return content, err == nil && d.Workspace() != nil && !d.place.IsArriving()
 }
+
+// Loaded returns the number of documents in memory.
+func (r *Replica) Loaded() int { return len(r.set.Loaded()) }
+
+// Team returns the members.
+func (w *Workspace) Team() *workspace.Team { return w.inner.Team() }

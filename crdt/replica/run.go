@@ -12,6 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/compaction"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/netswitch"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/recoverylist"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/topicsync"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
@@ -95,6 +96,7 @@ func (r *Replica) run(ctx context.Context) {
 	r.o.Host.SetStreamHandler(wire.HelloProtocol, r.handleStream)
 	r.o.Host.SetStreamHandler(wire.Protocol, r.handleStream)
 	r.o.Host.SetStreamHandler(wire.PrivateProtocol, r.handleStream)
+	r.o.Host.SetStreamHandler(spaces.FarewellProtocol, r.handleStream)
 	stopRecovery := recoverylist.Serve(ctx, r.o.Host, r.calls, view[recoverylist.Doc]{r}.List)
 	listening := make(chan struct{})
 	r.station.Background(func(ctx context.Context) { r.keeperServer.Run(ctx, listening) })
@@ -118,6 +120,7 @@ func (r *Replica) run(ctx context.Context) {
 	stopRecovery()
 	endBackground()
 
+	r.o.Host.RemoveStreamHandler(spaces.FarewellProtocol)
 	r.o.Host.RemoveStreamHandler(wire.PrivateProtocol)
 	r.o.Host.RemoveStreamHandler(wire.Protocol)
 	r.o.Host.RemoveStreamHandler(wire.HelloProtocol)

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stream"
 	"github.com/p2pnode/p2pnode/internal/crdt/wire"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
@@ -27,7 +28,10 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 	defer st.Stop()
 	defer s.Close()
 	respond := r.public.respond
-	if s.Protocol() == wire.PrivateProtocol {
+	switch s.Protocol() {
+	case spaces.FarewellProtocol:
+		respond = r.respondToFarewell
+	case wire.PrivateProtocol:
 		respond = r.private.respond
 		if r.mesh.ServeFeed(ctx, st) {
 			return
@@ -47,6 +51,13 @@ func (r *Replica) serve(ctx context.Context, s network.Stream) {
 	if d := respond(ctx, st, from); d != nil {
 		d.carrier.RecordPeer(ctx, from) // it may wait for the disk, while the peer sends its next request
 	}
+}
+
+// respondToFarewell answers a reader who leaves a workspace, and frees the peer's slot.
+func (r *Replica) respondToFarewell(ctx context.Context, st *stream.Stream, from peer.ID) *Doc {
+	defer r.station.ReleaseServeSlot(from)
+	r.spaces.AnswerFarewell(ctx, st, from)
+	return nil
 }
 
 // respond reads and answers a request of wire.PrivateProtocol, and frees the peer's slot.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/catchup"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/contacts"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/meshsync"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"

@@ -28,8 +28,8 @@ func (e *UnsentError) Error() string {
 
 // Left is the outcome of [Workspace.Leave].
 type Left struct {
-	// Asked means that another member or a keeper has this device's request to be removed. A reader can sign none, and
-	// stays a member until a manager is told.
+	// Asked means that another member or a keeper has this device's request to be removed. Only a writer takes
+	// that of a reader. If none was reachable, the reader stays a member until a manager is told.
 	Asked bool
 	// Owned lists the documents that the member owns. Once it is removed, they are read-only until an owner has
 	// settled the workspace with the recovery key.
@@ -58,6 +58,10 @@ func (w *Workspace) Leave(ctx context.Context, o LeaveOptions) (left Left, err e
 			return err
 		}
 
+		if !left.Asked && w.inner.Team().Role(me) == commit.Read {
+			left.Asked = w.inner.AskThroughWriter(ctx)
+		}
+
 		docs := slices.Concat(w.inner.InUse(ctx, l), w.inner.InTrash(ctx, l))
 		owned, err := spaces.OwnedBy(ctx, docs, w.inner.Team().RequestOf(me).Leaving)
 		left.Owned = w.inner.Entries(l, owned)
@@ -69,7 +73,7 @@ func (w *Workspace) Leave(ctx context.Context, o LeaveOptions) (left Left, err e
 	return left, w.Forget(ctx)
 }
 
-// handIn delivers all that only this device has, and then its request to be removed.
+// handIn delivers all that only this device has, and then a writer's request to be removed.
 func (w *Workspace) handIn(ctx context.Context, l *workspace.Listing, o LeaveOptions) error {
 	if err := w.deliverAll(ctx, l); err != nil {
 		return err

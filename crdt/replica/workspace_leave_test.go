@@ -70,7 +70,7 @@ func TestLeaveWaitsForTheLastEdit(t *testing.T) {
 func TestLeaveOfAReaderAndAnOwner(t *testing.T) {
 	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
 		refuses(t, "an owner's leaving", failure(o.ann.acme().Leave(o.ctx, replica.LeaveOptions{})), crdt.ErrRole)
-		if left := o.cem.resign(); left.Asked || len(o.cem.Docs()) > 0 {
+		if left := o.cem.resign(); !left.Asked || len(o.cem.Docs()) > 0 {
 			t.Errorf("the reader has left with %v, and %d documents", left, len(o.cem.Docs()))
 		}
 	})

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
@@ -24,11 +25,24 @@ func (w *Workspace) Delete(ctx context.Context, nameOrID string) error {
 //   - Left is how long it has yet to stay on this device. At 0 it goes after the next sync of the list.
 //   - Spared means that it is purged or expired, and stays on this device for edits that its deleter lacked. It opens by
 //     its ID. Copy it, or restore an expired one; [Workspace.Purge] discards it.
+//   - By says who has deleted it, and when. That is unknown once the index is compacted.
 type DeletedDoc = spaces.DeletedDoc
 
 // Trash returns the deleted documents that this device can restore, and the spared ones, sorted by name and ID.
 func (w *Workspace) Trash(ctx context.Context) ([]DeletedDoc, error) {
 	return w.inner.Trash(ctx)
+}
+
+// Deleted returns the document's entry in the trash of its workspace, or nil if it has none.
+func (d *Doc) Deleted(ctx context.Context) (*DeletedDoc, error) {
+	if err := d.stored.WhileOpen(ctx, context.Context.Err); err != nil {
+		return nil, fmt.Errorf("look for %s in the trash: %w", d.id, err)
+	}
+	w := d.place.FindWorkspace(ctx)
+	if w == nil {
+		return nil, nil
+	}
+	return w.Deleted(ctx, d.id)
 }
 
 // Restore brings a document back from the trash for all members, and first fetches it if need be. It needs the write role.

@@ -117,6 +117,7 @@ type DeletedDoc struct {
 	WorkspaceDoc
 	Left   time.Duration
 	Spared bool
+	By     crdt.Blame
 }
 
 // Trash returns the documents in this device's trash, sorted by name and ID.
@@ -129,19 +130,14 @@ func (w *Workspace) Trash(ctx context.Context) (list []DeletedDoc, err error) {
 			}
 		}
 
-		for id, deletion := range deletions {
-			if !w.isInTrash(ctx, l, id) {
-				continue
-			}
-			if w.isGone(ctx, l, id) {
-				list = append(list, DeletedDoc{WorkspaceDoc: entryOf(l, id), Spared: true})
-				continue
-			}
-			left, err := w.timeLeft(ctx, id, deletion)
+		for id := range deletions {
+			deleted, err := w.inTrash(ctx, l, id)
 			if err != nil {
 				return err
 			}
-			list = append(list, DeletedDoc{WorkspaceDoc: entryOf(l, id), Left: left})
+			if deleted != nil {
+				list = append(list, *deleted)
+			}
 		}
 		return ctx.Err()
 	})
@@ -150,6 +146,33 @@ func (w *Workspace) Trash(ctx context.Context) (list []DeletedDoc, err error) {
 	}
 	slices.SortFunc(list, func(a, b DeletedDoc) int { return a.Compare(b.WorkspaceDoc) })
 	return list, nil
+}
+
+// Deleted returns a document's entry in this device's trash, or nil.
+func (w *Workspace) Deleted(ctx context.Context, id commit.ID) (deleted *DeletedDoc, err error) {
+	err = w.Call(ctx, "check the trash of", func(ctx context.Context, l *workspace.Listing) (err error) {
+		deleted, err = w.inTrash(ctx, l, id)
+		return err
+	})
+	return deleted, err
+}
+
+func (w *Workspace) inTrash(ctx context.Context, l *workspace.Listing, id commit.ID) (*DeletedDoc, error) {
+	if !w.isInTrash(ctx, l, id) {
+		return nil, nil
+	}
+	d := &DeletedDoc{WorkspaceDoc: entryOf(l, id), Spared: w.isGone(ctx, l, id)}
+	err := w.index.stored.UseSealed(ctx, func(s *stored.State) (err error) {
+		d.By, err = workspace.Deleter(s.Core, id)
+		return err
+	})
+	if deletion, _ := l.Deletion(id); err == nil && !d.Spared {
+		d.Left, err = w.timeLeft(ctx, id, deletion)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return d, nil
 }
 
 // Delete puts a document, given by its name or ID, into the trash of all members.

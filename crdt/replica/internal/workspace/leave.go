@@ -23,11 +23,13 @@ type Request struct {
 // RequestOf returns the request that a member would make.
 //
 // A manager can give any device the person of another manager, and could so have an equal removed. A manager's device
-// therefore speaks for its person only if that is its own key.
+// therefore speaks for its person only if that is its own key. A reader speaks for no device with a higher role.
 func (t *Team) RequestOf(device commit.Author) Request {
 	m, _ := t.Members.Find(device)
 	devices := t.Members.Of(m.Card.Person)
-	if devices.Highest() < commit.Manage || m.Card.Person == commit.Person(device) {
+	isOutranked := m.Role == commit.Read && devices.Highest() > commit.Read
+	speaksForAll := devices.Highest() < commit.Manage || m.Card.Person == commit.Person(device)
+	if speaksForAll && !isOutranked {
 		return Request{Device: device, Leaving: devices}
 	}
 	return Request{Device: device, OneDevice: true, Leaving: roster.List{m}}
@@ -58,7 +60,7 @@ func (t *Team) HasAsked(device commit.Author) bool {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(t.notices.farewells, func(f Farewell) bool { return f.Device() == device && t.stands(f) })
 }
 
 // RequestsFor returns the standing requests that a device has the role to fulfil.

@@ -53,6 +53,7 @@ type notices struct {
 	count      int              // of the notices about documents
 	lastExpiry *authority.Entry // or nil
 	requests   []int            // the amendments that ask for a removal
+	farewells  []Farewell       // the same for readers, unchecked
 	delegates  bool             // an owner has signed delegateNotice
 }
 
@@ -64,6 +65,9 @@ func noticesOf(r *authority.Roster, view *authority.View) notices {
 		e := r.Entry(i)
 		if statementOf(e) == leavingNotice && view.Power(i) >= commit.Write {
 			n.requests = append(n.requests, i)
+		}
+		if f, ok := farewellOf(e); ok && view.Power(i) >= commit.Write {
+			n.farewells = append(n.farewells, f)
 		}
 		if statementOf(e) == delegateNotice && view.Power(i) >= commit.Owner {
 			n.delegates = true

@@ -92,3 +92,8 @@ func (t Term) Left(d Deletion, count store.TrashCount, c store.TrashClock) time.
 	}
 	return max(time.Duration(t)-(c.Elapsed-count.Since), 0)
 }
+
+// Deleter returns the change that has put a document into the trash of an index. Edits must be sealed.
+func Deleter(index *crdt.Doc, doc commit.ID) (crdt.Blame, error) {
+	return index.Blame([]string{keyTrash, doc.String()})
+}

@@ -80,8 +80,9 @@ var exempt = row{prefixes: []string{
 	"/ipfs/id/", "/ipfs/ping/", "/libp2p/autonat/", "/libp2p/circuit/", "/libp2p/dcutr", // they make the connections
 	"/p2pnode/ending/",                       // without its answer, the blocks are fetched
 	"/p2pnode/lanes/", "/p2pnode/abandoned/", // hints, which may be lost
-	"/p2pnode/member/", // a label, which carries nothing
-	"/p2pnode/trace/",  // each receipt has a stream of its own, and may be lost
+	"/p2pnode/crdt/farewell/", // the next writer is asked, and Leave reports if none has answered
+	"/p2pnode/member/",        // a label, which carries nothing
+	"/p2pnode/trace/",         // each receipt has a stream of its own, and may be lost
 }}
 
 func TestEveryProtocolHasARow(t *testing.T) {

@@ -42,6 +42,7 @@ func (a *app) readingsOf(ctx context.Context, b *env.Backend, doc string) (readi
 		return readingsFile{}, err
 	}
 	d, err := b.OpenDoc(ctx, doc, "", 0)
+	a.noteDeleted(d)
 	return readingsFile{repo, d}, err
 }
 

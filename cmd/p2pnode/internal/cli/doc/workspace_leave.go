@@ -20,7 +20,7 @@ func workspaceLeaveCommand(a *app) *cobra.Command {
 				return err
 			}
 			if !left.Asked {
-				a.Warn("a reader cannot ask to be removed, so this device is still a member; tell a manager")
+				a.Warn("no writer has taken this reader's request to be removed, so the device is still a member; tell a manager")
 			}
 			if len(left.Owned) > 0 {
 				a.Note("after your removal, ask an owner to take over your documents: p2pnode workspace settle WORKSPACE --key-file FILE")

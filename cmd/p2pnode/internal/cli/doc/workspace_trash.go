@@ -3,6 +3,7 @@ package doc
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,6 +23,9 @@ func workspaceTrashCommands(a *app) []*cobra.Command {
 	trash := a.docAt(env.Reads(), "trash WORKSPACE", "List the deleted documents: ID, earliest expiry, name", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			return env.PrintEach(a.Env, b.WorkspaceTrash(cmd.Context(), args[0]), func(d control.DeletedDoc) error {
+				if d.By != nil && !a.JSON {
+					a.Note("%s was %s", env.Display(cmp.Or(d.Name, d.ID)), deletion(d))
+				}
 				if d.Spared {
 					a.noteSpared(d)
 					return a.Item(d, d.ID, "spared", cmp.Or(d.Name, "-"))
@@ -48,6 +52,21 @@ func workspaceTrashCommands(a *app) []*cobra.Command {
 		"A member with edits that the deleter lacked keeps the document, which its trash lists as spared.\n" +
 		"That member discards it with this command, whatever its role."
 	return []*cobra.Command{remove, trash, restore, purge}
+}
+
+// deletion says who has deleted a document, and when.
+func deletion(d control.DeletedDoc) string {
+	if d.By == nil {
+		return "deleted"
+	}
+	return fmt.Sprintf("deleted by %s at %s", cmp.Or(d.By.Person, d.By.Device), d.By.Time.Format(time.RFC3339))
+}
+
+// noteDeleted tells the reader or editor of a document that it is in the trash.
+func (a *app) noteDeleted(d control.Doc) {
+	if d.Deleted != nil {
+		a.Note("this document is in the trash, %s; no edit restores it: p2pnode workspace restore WORKSPACE %s", deletion(*d.Deleted), d.ID)
+	}
 }
 
 func (a *app) noteSpared(d control.DeletedDoc) {
