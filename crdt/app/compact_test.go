@@ -46,7 +46,7 @@ func TestStatusNamesTheWriterWhoBlocksCompaction(t *testing.T) {
 		update(ctx, p.ann, func(b *Board) { b.Votes++ })
 	}
 	must(p.ann.Replica().Compact(ctx))
-	same(t, must(p.ann.Status(ctx)), app.Status{Blockers: []app.Blocker{{Device: bob, Member: bob, Name: "Bob"}}})
+	same(t, withoutPeers(t, must(p.ann.Status(ctx))), app.Status{Blockers: []app.Blocker{{Device: bob, Member: bob, Name: "Bob"}}})
 
 	check(p.ann.SetRole(ctx, bob, app.Read))
 	must(p.ann.Replica().Compact(ctx))

@@ -147,7 +147,7 @@ func TestRemovalFetchesOrListsAttachments(t *testing.T) {
 func TestAttachmentsFollowTheSwitchAndShowInTheStatus(t *testing.T) {
 	ctx, p := patient(t), newPair(t, func(*Card) {})
 	blob := attachTo(ctx, p.ann, 8<<20)
-	same(t, must(p.ann.Status(ctx)), app.Status{Delivered: true, Unsent: []app.Blob{blob}})
+	same(t, withoutPeers(t, must(p.ann.Status(ctx))), app.Status{Delivered: true, Unsent: []app.Blob{blob}})
 	f := must(p.bob.OpenAttachment(ctx, blob))
 	var read int64
 	for _, a := range p.apps {
@@ -161,10 +161,10 @@ func TestAttachmentsFollowTheSwitchAndShowInTheStatus(t *testing.T) {
 	same(t, read+must(io.Copy(io.Discard, f)), blob.Size)
 	check(f.Close())
 	for i, d := range []*app.Doc[Card]{p.ann, p.bob} {
-		same(t, []any{i, must(d.Status(ctx))}, []any{i, app.Status{Delivered: true}})
+		same(t, []any{i, withoutPeers(t, must(d.Status(ctx)))}, []any{i, app.Status{Delivered: true}})
 	}
 	p.apps[0].SetOnline(false)
-	same(t, must(p.ann.Status(ctx)), app.Status{})
+	same(t, withoutPeers(t, must(p.ann.Status(ctx))), app.Status{})
 }
 
 func TestCreateWhileTheKeeperIsUnreachable(t *testing.T) {
@@ -183,5 +183,5 @@ func TestCreateWhileTheKeeperIsUnreachable(t *testing.T) {
 	v := update(ctx, d, func(c *Card) { c.File = blob })
 	must(keeper.Docs()).SetOnline(true)
 	check(d.WaitKept(ctx, v))
-	same(t, must(d.Status(ctx)), app.Status{Delivered: true})
+	same(t, withoutPeers(t, must(d.Status(ctx))), app.Status{Delivered: true})
 }

@@ -215,3 +215,13 @@ func TestCatchUpBringsAllThatAMemberHas(t *testing.T) {
 		same(t, must(must(app.LoadIn[Card](x.ctx, x.bob, d.ID)).Read(x.ctx)).Value.Title, d.Name)
 	}
 }
+
+// withoutPeers returns the rest of a status that lists one other device.
+func withoutPeers(t *testing.T, s app.Status) app.Status {
+	t.Helper()
+	if len(s.Peers) != 1 {
+		t.Errorf("the status lists the devices %+v", s.Peers)
+	}
+	s.Peers = nil
+	return s
+}

@@ -61,7 +61,7 @@ func TestScript(t *testing.T) {
 		Dir:                 "testdata/script",
 		RequireExplicitExec: false,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"exits": exits, "daemon": startDaemon, "signal": signalDaemon, "random": random, "tmpfs": tmpfs, "bind": bind, "empty": empty,
+			"exits": exits, "daemon": startDaemon, "app": startApp, "signal": signalDaemon, "random": random, "tmpfs": tmpfs, "bind": bind, "empty": empty,
 		},
 		Condition: func(cond string) (bool, error) {
 			switch cond {
