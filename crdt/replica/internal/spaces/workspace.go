@@ -320,10 +320,24 @@ func (w *Workspace) Forget(ctx context.Context) error {
 // Present returns the workspace's documents on this device, listed or not.
 func (w *Workspace) Present(ctx context.Context, l *workspace.Listing) []*Doc {
 	for _, id := range l.IDs() {
-		w.local(ctx, id)
+		w.survey(ctx, id)
 	}
 	w.loadUnlisted(ctx)
 	return w.space.all()
+}
+
+// survey has a document show its label and its members, once. It does not stay in memory for that, since each start
+// surveys them all.
+func (w *Workspace) survey(ctx context.Context, id commit.ID) {
+	doc := w.index.spaces.docs.Lookup(id)
+	if doc == nil || w.space.doc(id) != nil {
+		return
+	}
+	doc.Visit(func() {
+		if d := w.local(ctx, id); d != nil {
+			_, _, _ = w.inspect(ctx, d, w.actor()) // it only spares a settled document another load
+		}
+	})
 }
 
 // loadUnlisted loads the stored documents that only their labels tie to the workspace. It searches once, since a

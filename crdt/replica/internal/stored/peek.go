@@ -28,3 +28,12 @@ func (d *Doc) Peek(ctx context.Context, f func(*State) error) error {
 	}
 	return failed
 }
+
+// Visit calls f, which may load the document, and then takes it out of memory again unless it was there, or is followed.
+func (d *Doc) Visit(f func()) {
+	wasLoaded := d.size.Load() > 0
+	f()
+	if !wasLoaded && len(d.observers.following()) == 0 {
+		d.evict()
+	}
+}
