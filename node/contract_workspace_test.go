@@ -3,6 +3,7 @@ package node_test
 import (
 	"crypto/rand"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
@@ -13,6 +14,8 @@ func (f *fixture) newWorkspace() *replica.Workspace {
 	w := must.Get(docs(f.t, f.n).CreateWorkspace(f.t.Context(), rand.Text(), replica.PrivateOptions{Recovery: newCard()}))
 	return must.Get(w, second(w.Create(f.t.Context(), "plan")))
 }
+
+func noRows(replica.PageChange, []crdt.Delta) ([]replica.ViewRow, error) { return nil, nil }
 
 // workspaceMethods returns the rows of methods for workspaces.
 func workspaceMethods() []method {
@@ -30,6 +33,9 @@ func workspaceMethods() []method {
 		{"replica.Replica.Peers", 0, nil},
 		{"replica.Workspace.CatchUp", 0, nil},
 		{"replica.Workspace.Peers", 0, nil},
+		{"replica.Workspace.Changes", varies | waits, with("")},
+		{"replica.Workspace.DeleteView", 0, with("unused")},
+		{"replica.Workspace.OpenView", varies, with(replica.ViewOptions{Name: "rows", Rows: noRows})},
 		{"replica.Workspace.Create", varies, with("")},
 		{"replica.Workspace.Creator", varies, with("plan")},
 		{"replica.Workspace.Delete", varies, with("plan")},
