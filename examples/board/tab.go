@@ -49,13 +49,13 @@ func (t *tab) follow(ctx context.Context, send func(object)) error {
 			mu.Unlock()
 		}
 	})
-	watcher.Go(func() {
-		t.followWorkspace(ctx, func(event object) {
-			mu.Lock()
-			defer mu.Unlock()
-			send(event)
-		})
-	})
+	sendInTurn := func(event object) {
+		mu.Lock()
+		defer mu.Unlock()
+		send(event)
+	}
+	watcher.Go(func() { t.followBoards(ctx, sendInTurn) })
+	watcher.Go(func() { t.followTrash(ctx, sendInTurn) })
 	watcher.Go(func() {
 		for membership, err := range t.space.WatchMembers(ctx) {
 			if err != nil {
@@ -64,9 +64,7 @@ func (t *tab) follow(ctx context.Context, send func(object)) error {
 			if t.session == nil && !membership.Removed {
 				stop() // the page reconnects, and gets a session
 			}
-			mu.Lock()
-			send(object{"membership": membership})
-			mu.Unlock()
+			sendInTurn(object{"membership": membership})
 		}
 	})
 	for change, err := range t.doc.Changes(ctx, now.Version) {

@@ -23,6 +23,18 @@ func (t *tab) trash(ctx context.Context) ([]deleted, error) {
 	return list, err
 }
 
+// followTrash sends the trash, until ctx ends.
+func (t *tab) followTrash(ctx context.Context, send func(object)) {
+	for changed, err := range t.space.Watch(ctx) {
+		if err != nil || changed.ID != t.space.ID() {
+			continue
+		}
+		if trash, err := t.trash(ctx); err == nil { // or else the tab's board fails too
+			send(object{"trash": trash})
+		}
+	}
+}
+
 // deleteBoard moves the tab's board into the trash, and returns another one to show.
 func (t *tab) deleteBoard(ctx context.Context) (next string, err error) {
 	docs, err := t.space.Docs(ctx)

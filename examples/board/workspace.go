@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
@@ -157,37 +158,25 @@ func read(ctx context.Context, a *app.App, id string) (Board, error) {
 	return now.Value, err
 }
 
-// followWorkspace sends the titles of the other boards by their IDs, which one has changed, and the trash, until
-// ctx ends.
-func (t *tab) followWorkspace(ctx context.Context, send func(object)) {
-	for changed, err := range t.space.Watch(ctx) {
-		docs := []app.WorkspaceDoc{changed}
-		if changed.ID == t.space.ID() {
-			docs, err = t.sendTrash(ctx, send)
-		}
-		if err != nil {
-			return // the tab's board fails too
-		}
-
-		titles := make(map[string]string)
-		for _, d := range docs {
-			if d.ID != t.doc.ID() {
-				board, _ := read(ctx, t.app, d.ID) // one that has not arrived is reported again
-				titles[d.ID] = board.Title
-			}
-		}
-		if len(titles) > 0 {
-			send(object{"workspace": object{"titles": titles, "changed": changed.ID}})
-		}
-	}
+// A listed is a board in the page's list.
+type listed struct {
+	Title  string    `json:"title"`
+	Edited time.Time `json:"edited"` // the page marks a board as unread when this changes
 }
 
-// sendTrash sends the trash, and returns the boards in use.
-func (t *tab) sendTrash(ctx context.Context, send func(object)) ([]app.WorkspaceDoc, error) {
-	trash, err := t.trash(ctx)
+// followBoards sends the workspace's boards, sorted by title, until ctx ends. A view has them, so none is loaded.
+func (t *tab) followBoards(ctx context.Context, send func(object)) {
+	boards, err := app.OpenView(t.space, "boards", func(p app.Page[Board], add func(listed, ...any)) {
+		add(listed{p.Value.Title, p.Edited.Time}, strings.ToLower(p.Value.Title))
+	}, app.ViewOptions{})
 	if err != nil {
-		return nil, err
+		return // the tab's board fails too
 	}
-	send(object{"trash": trash})
-	return t.space.Docs(ctx)
+	defer boards.Close()
+
+	for list, err := range boards.Watch(ctx, app.Range{}) {
+		if err == nil && !list.Partial {
+			send(object{"boards": list.Rows})
+		}
+	}
 }

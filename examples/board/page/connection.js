@@ -21,7 +21,7 @@ export class Connection extends EventTarget {
   #wake = () => {};
   #uploads = new Set(); // a promise for each batch of files
 
-  // on listens for "snapshot", "change", "board", "authors", "workspace", "trash", "people", "membership", "error", or
+  // on listens for "snapshot", "change", "board", "authors", "boards", "trash", "people", "membership", "error", or
   // "state" for any change of the fields above.
   on(type, listener) {
     this.addEventListener(type, (event) => listener(event.detail));
@@ -98,7 +98,7 @@ export class Connection extends EventTarget {
       this.#emit("change", event.change);
       this.#wake();
     }
-    for (const type of ["board", "authors", "workspace", "trash", "membership", "people"]) if (event[type]) this.#emit(type, event[type]);
+    for (const type of ["board", "authors", "boards", "trash", "membership", "people"]) if (event[type]) this.#emit(type, event[type]);
     this.#emit("state");
   }
 

@@ -3,9 +3,8 @@
 import { $, arrange, element, setText, toast } from "./dom.js";
 
 export class Workspace {
-  #titles = new Map(); // by board
+  #listed = null; // the title and the time of the last edit by board, in their order, once they have arrived
   #unread = new Set(); // the boards that have changed since this page was opened
-  #deleted = new Set(); // the boards in the trash
   #authors = {}; // members by item
   #names = null; // by member, once they have arrived
   #items = [];
@@ -14,17 +13,11 @@ export class Workspace {
   constructor(connection) {
     this.connection = connection;
     const on = (type, update) => connection.on(type, (detail) => (update(detail), this.#draw()));
-    on("board", ({ title, items }) => {
-      this.#titles.set(connection.board, title);
-      this.#items = items;
-    });
-    on("workspace", ({ titles, changed }) => {
-      for (const [id, title] of Object.entries(titles)) this.#titles.set(id, title);
-      this.#unread.add(changed);
-    });
-    on("trash", (boards) => {
-      for (const id of this.#deleted) if (id !== connection.board) this.#titles.delete(id); // it may have expired; a restored one is sent again
-      this.#deleted = new Set(boards.map((board) => board.ID));
+    on("board", ({ items }) => (this.#items = items));
+    on("boards", (rows) => {
+      const isNews = ({ id, value }) => this.#listed && id !== connection.board && this.#listed.get(id)?.edited !== value.edited;
+      for (const { id } of rows.filter(isNews)) this.#unread.add(id);
+      this.#listed = new Map(rows.map(({ id, value }) => [id, value]));
     });
     on("authors", (authors) => (this.#authors = authors));
     on("membership", ({ Members }) => (this.#names = new Map(Members.map((m) => [m.ID, m.Name || `Guest ${m.ID.slice(0, 6)}`]))));
@@ -33,11 +26,11 @@ export class Workspace {
   }
 
   #title(id) {
-    return this.#titles.get(id) || `Board ${id.slice(-6)}`;
+    return this.#listed?.get(id)?.title || `Board ${id.slice(-6)}`;
   }
 
   get #boards() {
-    return [...this.#titles.keys()].filter((id) => !this.#deleted.has(id)).sort((a, b) => this.#title(a).localeCompare(this.#title(b)));
+    return [...(this.#listed?.keys() ?? [])];
   }
 
   #draw() {
