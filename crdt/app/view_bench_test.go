@@ -109,22 +109,27 @@ func benchmarkRestart(b *testing.B, dir string) {
 	}
 	b.ReportMetric(median(opens), "open-ms")
 	b.ReportMetric(median(reads), "rows-ms")
+	b.ReportMetric(slices.Min(reads).Seconds()*1e3, "min-rows-ms")
 	b.ReportMetric(heap, "heap-MB")
 	b.ReportMetric(0, "ns/op")
 }
 
-// benchmarkWatch reports the time from the storing of another member's edit to the watcher's new result. The edits come as
-// archives, since that member would otherwise fetch all pages first.
+// benchmarkWatch reports the time from the storing of another member's edit to the watcher's new result, and the heap of a
+// device at rest. The edits come as archives, since that member would otherwise fetch all pages first.
 func benchmarkWatch(b *testing.B, dir string) {
 	ctx := b.Context()
-	ann, bob := device(b, filepath.Join(dir, "ann")), device(b, filepath.Join(dir, "bob"))
-	bob.SetOnline(false)
+	ann := device(b, filepath.Join(dir, "ann"))
 	w := must(ann.Workspace(ctx, "team"))
+	must(w.Pending(ctx)) // it ends with the start's survey of all pages
 	view := openIssues(w)
 	issues := must(view.Read(ctx, app.Range{Prefix: app.Key{"open"}, Reverse: true, Limit: 1000})).Rows
 	next, stop := iter.Pull2(view.Watch(ctx, firstScreen()))
 	defer stop()
 	next()
+	heap := liveHeap()
+	ann.SetOnline(false)
+	bob := device(b, filepath.Join(dir, "bob"))
+	bob.SetOnline(false)
 
 	var delays []time.Duration
 	for i := 0; b.Loop(); i++ {
@@ -148,7 +153,9 @@ func benchmarkWatch(b *testing.B, dir string) {
 		hers.Close()
 		his.Close()
 	}
+	b.ReportMetric(heap, "heap-MB")
 	b.ReportMetric(median(delays), "median-ms")
+	b.ReportMetric(slices.Min(delays).Seconds()*1e3, "min-ms")
 	b.ReportMetric(slices.Max(delays).Seconds()*1e3, "max-ms")
 	b.ReportMetric(0, "ns/op")
 }
