@@ -49,7 +49,7 @@ func (tx *Tx) onlyChild(p *Path) bool {
 
 // Holds reports whether a map has a live child after the edits so far.
 func (tx *Tx) Holds(parent *Path, n state.Name) bool {
-	if p := (*tx.below(parent))[n]; p != nil && p.edited {
+	if p := tx.known(parent, n); p != nil && p.edited {
 		return tx.live(p)
 	}
 	m, ok := tx.Have(parent).(*state.Map)

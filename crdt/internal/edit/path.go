@@ -12,6 +12,7 @@ type Path struct {
 	Parent   *Path
 	Name     state.Name
 	children map[state.Name]*Path // those that the Tx knows
+	kinds    kindSet              // of those children
 	depth    int
 	index    int   // in the open commit, or -1
 	Length   int   // of a text or list, after the edits so far
@@ -52,6 +53,7 @@ func (tx *Tx) Path(parent *Path, n state.Name) *Path {
 		*siblings = make(map[state.Name]*Path)
 	}
 	(*siblings)[n] = p
+	*tx.kindsBelow(parent) |= 1 << n.Kind
 	return p
 }
 
@@ -77,6 +79,26 @@ func (tx *Tx) below(p *Path) *map[state.Name]*Path {
 		return &tx.children
 	}
 	return &p.children
+}
+
+// kindSet has a bit for each of some kinds.
+type kindSet uint16
+
+// kindsBelow returns the kinds among the paths that the Tx knows of an object's children.
+func (tx *Tx) kindsBelow(p *Path) *kindSet {
+	if p == nil {
+		return &tx.kinds
+	}
+	return &p.kinds
+}
+
+// known returns the path of a child if the Tx knows it, or nil. Each write asks for all other kinds under its key, and in
+// a map of a million keys each look-up would miss the processor's caches.
+func (tx *Tx) known(parent *Path, n state.Name) *Path {
+	if *tx.kindsBelow(parent)&(1<<n.Kind) == 0 {
+		return nil
+	}
+	return (*tx.below(parent))[n]
 }
 
 // Children returns the paths that the Tx knows of an object's children. The map must not be changed.

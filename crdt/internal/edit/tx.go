@@ -39,6 +39,7 @@ type Tx struct {
 
 	doc      *core.Doc
 	children map[state.Name]*Path          // of the document
+	kinds    kindSet                       // of those children
 	objects  int                           // an upper bound of the objects that the edits touch
 	size     int                           // an upper bound of their size in bytes
 	room     int                           // bytes by which size may exceed opsMax
