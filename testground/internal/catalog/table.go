@@ -301,6 +301,13 @@ func benchmarks(s settings) []campaign {
 			command("go run -C " + rivals + " ./crdt -private -n 9"),
 		},
 	}, {
+		name: "bench-tracker", doc: "the calls, traffic and writes of a workspace with 2,000 and 20,000 pages, on three devices and a keeper",
+		needs: namespaces,
+		steps: []step{
+			goTest("./testground/internal/bench/tracker -timeout 1h -v", s.size("-tracker.pages", 200, 2000)),
+			goTest("./testground/internal/bench/tracker -timeout 4h -v -tracker.idle 0", s.size("-tracker.pages", 400, 20_000)),
+		},
+	}, {
 		name: "attacks", doc: "Sybil, eclipse and invalid-data attacks with five seeds, against the stock libraries; it takes hours",
 		steps: []step{pick(s, testground("attacks -jobs 2 -short"), testground("attacks -jobs 2 -out dist/attacks.md", s.keep("attacks")))},
 	}, {
