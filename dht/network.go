@@ -10,7 +10,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/libp2p/go-libp2p/p2p/discovery/mdns"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 )
@@ -92,7 +91,7 @@ func (n networkName) serviceNames() []string {
 	case NetworkDefault:
 		return []string{"_p2pnode._udp"}
 	case NetworkPublic:
-		return []string{"_p2pnode-ipfs._udp", mdns.ServiceName}
+		return []string{"_p2pnode-ipfs._udp", "_p2p._udp"}
 	}
 	return []string{"_p2pnode-" + string(n) + "._udp"}
 }
