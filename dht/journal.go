@@ -301,7 +301,8 @@ func (c *change) put(ctx context.Context, k ds.Key, value []byte) error {
 }
 
 func (c *change) delete(ctx context.Context, k ds.Key) error {
-	if err := c.count(ctx, k, false); err != nil {
+	before := c.todo + c.done
+	if err := c.count(ctx, k, false); err != nil || c.todo+c.done == before { // a missing key is not worth a write
 		return err
 	}
 	return c.batch.Delete(ctx, k)

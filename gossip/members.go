@@ -254,6 +254,9 @@ func (b *book) drop(ctx context.Context, key topicKey) error {
 	b.change.Lock()
 	defer b.change.Unlock()
 	delete(b.cache, key)
+	if has, err := b.store.Has(ctx, key.page()); err != nil || !has { // a write would sync the disk
+		return err
+	}
 	return b.store.Delete(ctx, key.page())
 }
 

@@ -185,4 +185,9 @@ func (b *stateBatch) Delete(_ context.Context, key ds.Key) error {
 }
 
 // Commit writes everything or nothing.
-func (b *stateBatch) Commit(context.Context) error { return b.state.commit(b.changes...) }
+func (b *stateBatch) Commit(context.Context) error {
+	if len(b.changes) == 0 { // it would sync the disk for nothing
+		return nil
+	}
+	return b.state.commit(b.changes...)
+}
