@@ -1,10 +1,15 @@
 package statedb
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -13,7 +18,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
-// erasePrefix begins the key of a prefix whose entries are deleted, but may still be in the files.
+// erasePrefix begins the key of a prefix with deleted entries that may still be in the files.
 const erasePrefix = "!erase/"
 
 // Erase deletes all keys that begin with one of the prefixes, in one commit, and then removes their values from the
@@ -23,20 +28,39 @@ const erasePrefix = "!erase/"
 // It rewrites the tables that overlap the prefixes, and other writers wait meanwhile. No prefix may be empty.
 func (db *DB) Erase(prefixes []string) error {
 	return db.withTurn(func() error {
-		err := db.write(func(b *pebble.Batch) error {
-			for _, p := range prefixes {
+		err := db.write(func(b *pebble.Batch) (err error) {
+			for _, p := range prefixes { // also without keys: the tombstone brings the tables of deleted values into the compaction
 				start := []byte(p)
-				if err := errors.Join(b.DeleteRange(start, failstop.PrefixEnd(start), nil), b.Set([]byte(erasePrefix+p), nil, nil)); err != nil {
-					return err
-				}
+				err = errors.Join(err, b.DeleteRange(start, failstop.PrefixEnd(start), nil))
 			}
-			return nil
+			for _, p := range commonPrefixes(prefixes) {
+				err = errors.Join(err, b.Set([]byte(erasePrefix+p), nil, nil))
+			}
+			return err
 		})
 		if err != nil {
 			return err
 		}
 		return db.finishErasure()
 	})
+}
+
+// commonPrefixes replaces the prefixes that differ only after their last slash with the part that they share. Their
+// tombstones lie in one table, so a compaction for each would rewrite the same files.
+func commonPrefixes(prefixes []string) []string {
+	common := make(map[string]string)
+	for _, p := range prefixes {
+		folder, _ := path.Split(p)
+		if folder == "" {
+			folder = p
+		}
+		shared := cmp.Or(common[folder], p)
+		for !strings.HasPrefix(p, shared) {
+			shared = shared[:len(shared)-1]
+		}
+		common[folder] = shared
+	}
+	return slices.Sorted(maps.Values(common))
 }
 
 // finishErasure rewrites the files that hold erased values. The caller has the turn.

@@ -211,6 +211,21 @@ func TestEraseRemovesBytesFromEveryLevelAndLog(t *testing.T) {
 	}
 }
 
+func TestEraseKeepsTheKeysBetweenItsPrefixes(t *testing.T) {
+	root := t.TempDir()
+	db := open(t, at(root))
+	must.Succeed(t, put(db, "/m/doc1/0", "secret"), put(db, "/m/doc2/0", "stays"), put(db, "/m/doc3/0", "secret"))
+	fill(t, db, "/a/")
+
+	must.Succeed(t, db.Erase([]string{"/m/doc1", "/m/doc3"}))
+	if found := slices.Concat(filesWith(t, root, "secret"), filesWith(t, root, "doc1")); len(found) > 0 {
+		t.Errorf("the values or their keys are still in %v", found)
+	}
+	if after, err := entries(db); err != nil || after["/m/doc2/0"] != "stays" {
+		t.Errorf("the key in between is gone: %v", err)
+	}
+}
+
 func TestCreateContinuesAMark(t *testing.T) {
 	from := open(t, at(t.TempDir()))
 	fill(t, from, "/")
