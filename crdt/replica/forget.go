@@ -6,16 +6,24 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/dropped"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// erasuresMax is how many documents share one erasure, during which the database takes no other write.
-const erasuresMax = 256
+const (
+	// erasuresMax is how many documents share one erasure. It rewrites about the same files for many as for a few.
+	erasuresMax = 8192
+	// The purge of forgetSoon waits until no document has followed for purgePause, up to purgePausesMax times.
+	purgePause     = time.Second
+	purgePausesMax = 20
+)
 
 // Forget leaves a document's topic and deletes the document, including commits that no peer
 // has. The document disappears at once; Forget returns when its data is deleted, in batches.
@@ -58,36 +66,82 @@ func (r *Replica) findLocal(ctx context.Context, nameOrID string) (*Doc, error) 
 
 // forget deletes documents. They disappear in their order, up to the first that fails, and are then purged together.
 func (r *Replica) forget(ctx context.Context, docs ...*Doc) error {
-	var ids []commit.ID
-	var failed error
-	for _, d := range docs {
-		failed = d.markForgotten(ctx)
-		if failed != nil {
-			break
-		}
-		ids = append(ids, d.id)
-	}
+	ids, failed := r.markForgotten(ctx, docs)
 	if len(ids) == 0 {
 		return failed
 	}
 	return cmp.Or(failed, r.awaitPurge(ctx, ids))
 }
 
-// markForgotten makes a document disappear. Its data stays until it is purged.
-func (d *Doc) markForgotten(ctx context.Context) error {
-	turn, err := d.stored.TakeTurn(ctx)
-	if err != nil {
-		return err
+// markForgotten makes documents disappear, and returns those that have. Their data stays until it is purged.
+func (r *Replica) markForgotten(ctx context.Context, docs []*Doc) (ids []commit.ID, _ error) {
+	var all []*stored.Doc
+	for _, d := range docs {
+		all = append(all, &d.stored)
 	}
-	err = turn.Forget(ctx, d.unregister)
-	turn.End()
-	if err != nil {
+
+	for len(ids) < len(docs) {
+		rest := docs[len(ids):]
+		n, err := r.set.Forget(ctx, all[len(ids):], func(i int) { rest[i].unregister() })
+		if err != nil {
+			return ids, err
+		}
+		for _, d := range rest[:n] {
+			d.stored.AwaitTasks()
+			d.forgetPeers(ctx)
+			ids = append(ids, d.id)
+		}
+	}
+	return ids, nil
+}
+
+// forgetSoon is forget for one of many. A workspace's document disappears, and is purged in the background together with
+// those that follow it.
+func (r *Replica) forgetSoon(ctx context.Context, d *Doc) error {
+	if !r.isLabelledPage(ctx, d) {
+		return r.forget(ctx, d)
+	}
+	if _, err := r.markForgotten(ctx, []*Doc{d}); err != nil {
 		return err
 	}
 
-	d.stored.AwaitTasks()
-	d.forgetPeers(ctx)
+	r.mu.Lock()
+	r.unpurged = append(r.unpurged, d.id)
+	isFirst := len(r.unpurged) == 1
+	r.mu.Unlock()
+	if isFirst {
+		r.set.Spawn(func() { r.purgeAndLog(r.gatherUnpurged()) }) // after Close, the next Open purges it
+	}
 	return nil
+}
+
+// isLabelledPage reports whether a document belongs to a workspace, as far as that shows without loading it.
+func (r *Replica) isLabelledPage(ctx context.Context, d *Doc) bool {
+	first, err := r.store.Block(ctx, d.id)
+	if err != nil { // it was compacted
+		return d.place != nil && d.place.IsPage()
+	}
+	kind, _ := workspace.OfFirst(d.id, first)
+	return kind == workspace.Document
+}
+
+// gatherUnpurged takes the documents of forgetSoon, once no further one follows.
+func (r *Replica) gatherUnpurged() []commit.ID {
+	for pauses, seen := 1, 1; ; pauses++ {
+		isOpen := backoff.SleepUnless(r.set.Closed(), purgePause)
+		r.mu.Lock()
+		ids := r.unpurged
+		isLast := !isOpen || len(ids) == seen || pauses == purgePausesMax
+		if isLast {
+			r.unpurged = nil
+		}
+		r.mu.Unlock()
+
+		if isLast {
+			return ids
+		}
+		seen = len(ids)
+	}
 }
 
 // awaitPurge purges forgotten documents in the background, and waits for that until ctx ends.
@@ -142,34 +196,42 @@ func (r *Replica) purge(ids []commit.ID) error {
 	return failed
 }
 
+// purgeAndLog is purge for the background.
+func (r *Replica) purgeAndLog(ids []commit.ID) {
+	if err := r.purge(ids); err != nil && !errors.Is(err, ErrClosed) {
+		r.log.Warn("remove forgotten document", "err", err)
+	}
+}
+
 // purgeTogether purges documents with one erasure, since each rewrites files of the database. One that fails stops no other.
 func (r *Replica) purgeTogether(ctx context.Context, ids []commit.ID) error {
-	var due erasure
-	var purged []commit.ID
+	var ready []commit.ID
 	var failed error
 	for _, id := range ids {
-		if err := r.purgeKeys(ctx, id, &due); err != nil {
+		if err := r.purgeRecords(ctx, id); err != nil {
 			failed = cmp.Or(failed, err)
 			continue
 		}
-		purged = append(purged, id)
+		ready = append(ready, id)
 	}
-	if len(due.prefixes) > 0 {
-		if err := r.o.Store.(store.Eraser).Erase(ctx, due.prefixes); err != nil {
-			return fmt.Errorf("erase forgotten documents: %w", err)
-		}
+
+	var eraser store.Eraser
+	if e, ok := r.o.Store.(store.Eraser); ok {
+		eraser = dropped.Eraser{Eraser: e, Docs: ready}
 	}
+	purged, err := r.store.Purge(ctx, ready, eraser, r.alive)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, id := range purged {
 		delete(r.purging, id)
 	}
-	return failed
+	return cmp.Or(failed, err)
 }
 
-// purgeKeys deletes a document's keys. If the store is an Eraser, it adds their bytes to an erasure.
-func (r *Replica) purgeKeys(ctx context.Context, id commit.ID, due *erasure) error {
+// purgeRecords deletes what others than the store have of a document. It precedes the store's purge, which removes the
+// marker that makes a restart try again.
+func (r *Replica) purgeRecords(ctx context.Context, id commit.ID) error {
 	if before := r.o.BeforeErase; before != nil {
 		if err := before(id); err != nil {
 			return err
@@ -178,23 +240,7 @@ func (r *Replica) purgeKeys(ctx context.Context, id commit.ID, due *erasure) err
 	if err := r.confirmations.Forget(ctx, id); err != nil {
 		return err
 	}
-	if err := r.set.Dropped.Delete(ctx, id); err != nil { // before Purge, which removes the marker that makes a restart try again
-		return err
-	}
-	var eraser store.Eraser
-	if _, ok := r.o.Store.(store.Eraser); ok {
-		eraser = dropped.Eraser{Eraser: due, Doc: id}
-	}
-	return r.store.Purge(ctx, id, eraser, r.alive)
-}
-
-// An erasure is a store.Eraser that only collects its prefixes. They include the marker of each purge, so a crash before the
-// real erasure leaves the purge pending.
-type erasure struct{ prefixes []string }
-
-func (e *erasure) Erase(_ context.Context, prefixes []string) error {
-	e.prefixes = append(e.prefixes, prefixes...)
-	return nil
+	return r.set.Dropped.Delete(ctx, id)
 }
 
 // resumePurges restarts the purges that the last run left unfinished.
@@ -206,10 +252,6 @@ func (r *Replica) resumePurges(ctx context.Context) error {
 	if len(ids) == 0 {
 		return err
 	}
-	r.set.Spawn(func() {
-		if err := r.purge(ids); err != nil && !errors.Is(err, ErrClosed) {
-			r.log.Warn("remove forgotten document", "err", err)
-		}
-	})
+	r.set.Spawn(func() { r.purgeAndLog(ids) })
 	return err
 }

@@ -28,6 +28,8 @@ func (h handle) CheckRemoved() error                   { return h.stored.CheckRe
 func (h handle) CheckMember(ctx context.Context) error { return membership.CheckMember(ctx, &h.stored) }
 func (h handle) Forget(ctx context.Context) error      { return h.replica.forget(ctx, h.Doc) }
 
+func (h handle) ForgetSoon(ctx context.Context) error { return h.replica.forgetSoon(ctx, h.Doc) }
+
 func (h handle) Copy(ctx context.Context) (*crdt.Doc, error) { return h.stored.OpenCopy(ctx) }
 
 func (h handle) Introduce(ctx context.Context, who peer.AddrInfo) error {

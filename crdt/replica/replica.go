@@ -143,6 +143,8 @@ type Replica struct {
 	private privateShelf
 	names   map[string]*Doc
 	purging map[commit.ID]struct{} // forgotten documents whose data is still being deleted
+
+	unpurged []commit.ID // those of them that wait for others: see forgetSoon
 }
 
 // Open opens the documents in o.Store. Close the replica before the store.

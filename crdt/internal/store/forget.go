@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,26 +14,34 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/commit"
 )
 
-// Forget atomically removes a document from Names and adds it to Forgotten.
-func (s *Store) Forget(ctx context.Context, doc commit.ID) error {
+// purgedKeysMax is how many keys a purge deletes in one write. Small documents share it, since each write syncs the disk.
+const purgedKeysMax = 512
+
+// Forget atomically removes documents from Names and adds them to Forgotten.
+func (s *Store) Forget(ctx context.Context, docs ...commit.ID) error {
 	b, err := s.ds.Batch(ctx)
 	if err != nil {
 		return err
 	}
-	err = errors.Join(
-		b.Put(ctx, key(forgottenPrefix, doc.String()), nil),
-		b.Delete(ctx, key(docsPrefix, doc.String())),
-		b.Delete(ctx, key(privatePrefix, doc.String())),
-		b.Delete(ctx, key(workspacesPrefix, doc.String())),
-		b.Delete(ctx, key(arrivingPrefix, doc.String())),
-		b.Delete(ctx, key(tipsPrefix, doc.String())))
-	if err != nil {
-		return err
+	for _, doc := range docs {
+		err = errors.Join(
+			b.Put(ctx, key(forgottenPrefix, doc.String()), nil),
+			b.Delete(ctx, key(docsPrefix, doc.String())),
+			b.Delete(ctx, key(privatePrefix, doc.String())),
+			b.Delete(ctx, key(workspacesPrefix, doc.String())),
+			b.Delete(ctx, key(arrivingPrefix, doc.String())),
+			b.Delete(ctx, key(tipsPrefix, doc.String())))
+		if err != nil {
+			return err
+		}
 	}
 	if err := b.Commit(ctx); err != nil {
 		return err
 	}
-	s.notify(AttachmentChange{Doc: doc, Replace: true, Members: true, Forgotten: true})
+
+	for _, doc := range docs {
+		s.notify(AttachmentChange{Doc: doc, Replace: true, Members: true, Forgotten: true})
+	}
 	return nil
 }
 
@@ -43,71 +52,101 @@ type Eraser interface {
 	Erase(ctx context.Context, prefixes []string) error
 }
 
-// Purge removes the keys of a forgotten document, and with an Eraser their bytes. Before each batch
-// it calls proceed, and stops at its error; the document then stays in Forgotten.
-func (s *Store) Purge(ctx context.Context, doc commit.ID, eraser Eraser, proceed func() error) error {
-	var prefixes []string
+// Purge removes the keys of forgotten documents, and with an Eraser their bytes, in one erasure. Before each batch it calls
+// proceed, and stops at its error. It returns the documents that have left Forgotten: one that cannot be read stops no other.
+func (s *Store) Purge(ctx context.Context, docs []commit.ID, eraser Eraser, proceed func() error) (purged []commit.ID, _ error) {
+	var keys []ds.Key
+	var unread error
+	for i, doc := range docs {
+		if more, err := s.keysOf(ctx, doc); err != nil {
+			unread = cmp.Or(unread, fmt.Errorf("remove document %s: %w", doc, err))
+		} else {
+			keys, purged = append(keys, more...), append(purged, doc)
+		}
+		if len(keys) < purgedKeysMax/2 && i < len(docs)-1 {
+			continue
+		}
+
+		for part := range slices.Chunk(keys, purgedKeysMax) {
+			if err := proceed(); err != nil {
+				return nil, err
+			}
+			if err := s.deleteKeys(ctx, part); err != nil {
+				return nil, fmt.Errorf("remove forgotten documents: %w", err)
+			}
+		}
+		keys = nil
+	}
+
+	if err := s.endPurge(ctx, purged, eraser); err != nil {
+		return nil, fmt.Errorf("erase forgotten documents: %w", err)
+	}
+	return purged, unread
+}
+
+// prefixesOf returns the beginnings of a document's keys.
+func prefixesOf(doc commit.ID) (prefixes []string) {
 	for _, p := range []string{logPrefix, earlierTipsPrefix, checkpointsPrefix, clonedPrefix, unfetchedPrefix, trashPrefix, basesPrefix, snapshotsPrefix, ticketsPrefix, rescuesPrefix, cutsPrefix, tipsPrefix, docsPrefix, privatePrefix, attachmentsPrefix, checksumsPrefix, derivedPrefix} {
 		prefixes = append(prefixes, key(p, doc.String()).String())
 	}
+	return prefixes
+}
 
-	// Keys are listed once: a query for each batch would pass over the tombstones of all earlier ones.
+// keysOf lists a document's keys, and before each entry of its log that commit's key in the index. They are listed once:
+// a query for each batch would pass over the tombstones of all earlier ones.
+func (s *Store) keysOf(ctx context.Context, doc commit.ID) ([]ds.Key, error) {
 	keys := []ds.Key{key(snapshotsPrefix, doc.String()), key(cutsPrefix, doc.String()), key(checksumsPrefix, doc.String())}
-	for _, p := range prefixes {
-		for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: p, KeysOnly: true}) {
+	for _, p := range prefixesOf(doc) {
+		isLog := strings.HasPrefix(p, logPrefix)
+		for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: p, KeysOnly: !isLog}) {
 			if err != nil {
-				return fmt.Errorf("remove document %s: %w", doc, err)
+				return nil, err
+			}
+			if c, err := commit.Block(e.Value); isLog && err == nil {
+				id, _ := commit.IDOf(c.Cid())
+				keys = append(keys, key(commitsPrefix, id.String()))
 			}
 			keys = append(keys, ds.RawKey(e.Key))
 		}
 	}
-
-	for part := range slices.Chunk(keys, deletesMax) {
-		if err := proceed(); err != nil {
-			return err
-		}
-		if err := s.purgeKeys(ctx, part); err != nil {
-			return fmt.Errorf("remove document %s: %w", doc, err)
-		}
-	}
-
-	// The note that the purge is pending goes last, so that an interrupted one is resumed.
-	pending := key(forgottenPrefix, doc.String())
-	if eraser == nil {
-		return s.ds.Delete(ctx, pending)
-	}
-	// Written again, the key is the last to go.
-	if err := s.ds.Put(ctx, pending, nil); err != nil {
-		return err
-	}
-	if err := eraser.Erase(ctx, append(prefixes, pending.String())); err != nil {
-		return fmt.Errorf("remove document %s: %w", doc, err)
-	}
-	return nil
+	return keys, nil
 }
 
-// purgeKeys deletes keys in one batch, and with each entry of a log its key in the index of commits.
-func (s *Store) purgeKeys(ctx context.Context, keys []ds.Key) error {
+// endPurge removes the notes that the purges are pending. They go last, so that an interrupted one is resumed.
+func (s *Store) endPurge(ctx context.Context, docs []commit.ID, eraser Eraser) error {
+	var notes []ds.Key
+	var prefixes []string
+	for _, doc := range docs {
+		note := key(forgottenPrefix, doc.String())
+		notes, prefixes = append(notes, note), append(append(prefixes, prefixesOf(doc)...), note.String())
+	}
+	if len(docs) == 0 {
+		return nil
+	}
+	if eraser == nil {
+		return s.deleteKeys(ctx, notes)
+	}
+
+	// Written again, the notes are the last to go.
+	if err := s.inBatch(ctx, notes, func(b ds.Batch, k ds.Key) error { return b.Put(ctx, k, nil) }); err != nil {
+		return err
+	}
+	return eraser.Erase(ctx, prefixes)
+}
+
+func (s *Store) deleteKeys(ctx context.Context, keys []ds.Key) error {
+	return s.inBatch(ctx, keys, func(b ds.Batch, k ds.Key) error { return b.Delete(ctx, k) })
+}
+
+// inBatch changes keys in one write.
+func (s *Store) inBatch(ctx context.Context, keys []ds.Key, change func(ds.Batch, ds.Key) error) error {
 	b, err := s.ds.Batch(ctx)
 	if err != nil {
 		return err
 	}
 	for _, k := range keys {
-		if err := b.Delete(ctx, k); err != nil {
+		if err := change(b, k); err != nil {
 			return err
-		}
-		if !strings.HasPrefix(k.String(), logPrefix) {
-			continue
-		}
-		entry, err := s.ds.Get(ctx, k)
-		if err != nil {
-			return err
-		}
-		if c, err := commit.Block(entry); err == nil {
-			id, _ := commit.IDOf(c.Cid())
-			if err := b.Delete(ctx, key(commitsPrefix, id.String())); err != nil {
-				return err
-			}
 		}
 	}
 	return b.Commit(ctx)

@@ -98,19 +98,27 @@ func (r Records) Restore(ctx context.Context, doc commit.ID, from Records) error
 
 // Delete removes a document's record, if it has one.
 func (r Records) Delete(ctx context.Context, doc commit.ID) error {
-	if err := r.Store.Delete(ctx, key(doc)); err != nil {
+	has, err := r.Store.Has(ctx, key(doc)) // few have one, and each write syncs the disk
+	if err == nil && has {
+		err = r.Store.Delete(ctx, key(doc))
+	}
+	if err != nil {
 		return fmt.Errorf("remove compacted commits of %s: %w", doc, err)
 	}
 	return nil
 }
 
-// Eraser erases the bytes of a document's record along with the other keys, since each call of Erase is expensive.
+// Eraser erases the bytes of documents' records along with the other keys, since each call of Erase is expensive.
 type Eraser struct {
 	store.Eraser
-	Doc commit.ID
+	Docs []commit.ID
 }
 
 // Erase implements [store.Eraser].
 func (e Eraser) Erase(ctx context.Context, prefixes []string) error {
-	return e.Eraser.Erase(ctx, append(slices.Clip(prefixes), key(e.Doc).String()))
+	prefixes = slices.Clip(prefixes)
+	for _, doc := range e.Docs {
+		prefixes = append(prefixes, key(doc).String())
+	}
+	return e.Eraser.Erase(ctx, prefixes)
 }

@@ -32,6 +32,8 @@ type Copy interface {
 	// PullProven pulls from a peer that has proven its membership, although the copy may not name it yet.
 	PullProven(context.Context, peer.ID) error
 	Forget(context.Context) error
+	// ForgetSoon is Forget, but a workspace's document shares its erasure with those that follow, and does not wait for it.
+	ForgetSoon(context.Context) error
 }
 
 // Workspaces knows what the indexes on this device say about a document with this first commit.

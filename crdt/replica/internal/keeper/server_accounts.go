@@ -103,7 +103,11 @@ func (k *Server) Prune(ctx context.Context) {
 // dropKept deletes a kept document, and closes its account. The caller holds the lock of the accounts.
 func (k *Server) dropKept(ctx context.Context, id commit.ID, byOperator bool) error {
 	if d := k.docs.Find(id); d != nil {
-		if err := d.Forget(ctx); err != nil && !forgotten(d) {
+		forget := d.ForgetSoon // a removal from a workspace comes page by page
+		if byOperator {
+			forget = d.Forget
+		}
+		if err := forget(ctx); err != nil && !forgotten(d) {
 			return err
 		}
 		k.TendSoon(d) // ends its fetches

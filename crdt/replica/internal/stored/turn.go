@@ -1,10 +1,6 @@
 package stored
 
-import (
-	"context"
-
-	"github.com/p2pnode/p2pnode/crdt/internal/store"
-)
+import "context"
 
 // Turn is the right to change a document, or to read its data on disk. A function that takes one runs while no other
 // write does. It must not call a method of the Doc that takes the turn or may load the state.
@@ -34,25 +30,3 @@ func (t Turn) Write(ctx context.Context, op Operation) (*Change, error) {
 
 // Unload drops the state after a failure that may have left it different from the disk.
 func (t Turn) Unload(cause error) { t.doc.fail(nil, cause) }
-
-// Forget marks the document as forgotten on disk, and fails its pending edits. unlist runs in between, under the
-// ListLock. The data stays until the store purges it.
-func (t Turn) Forget(ctx context.Context, unlist func()) error {
-	d := t.doc
-	d.set.ListLock.Lock()
-	err := d.set.Store.Forget(context.WithoutCancel(ctx), d.id) // a cancelled write would have an unknown outcome
-	if err != nil {
-		d.set.ListLock.Unlock()
-		return err
-	}
-
-	d.set.mu.Lock()
-	close(d.gone)
-	d.set.mu.Unlock()
-	unlist()
-	d.set.ListLock.Unlock()
-
-	d.set.NoteChanged()
-	t.Unload(store.ErrUnknown)
-	return nil
-}
