@@ -125,6 +125,15 @@ func (t *Table) Together(a, b commit.Author) bool {
 	return false
 }
 
+// Fellows returns those of some devices that are members of a document together with a given one, sorted.
+func (t *Table) Fellows(of commit.Author, devices []commit.Author) []commit.Author {
+	circles := slices.Collect(t.circlesOf(of))
+	fellows := slices.SortedFunc(slices.Values(devices), compare)
+	return slices.DeleteFunc(fellows, func(a commit.Author) bool {
+		return !slices.ContainsFunc(circles, func(c *Circle) bool { return c.Has(a) })
+	})
+}
+
 // Neighbours returns the neighbours in all circles: see Circle.Neighbours.
 func (t *Table) Neighbours(usable func(commit.Author) bool) map[commit.Author]bool {
 	all := make(map[commit.Author]bool)

@@ -21,7 +21,7 @@ import (
 //	          answer: status, the digest of all (16); count and numbers of the buckets that differ; their documents:
 //	          count, up to SummariesMax; for each: key (8), print (16); Unclear lists none, and asks for more buckets
 //	feed      7, frames until the stream ends
-//	frame     type (a byte), size, up to FrameSizeMax, bytes; unknown types are skipped, and presence.go has type 2
+//	frame     type (a byte), size, up to FrameSizeMax, bytes; unknown types are skipped; see also presence.go, frames.go
 //	news      the frame of type 1: topic (32); count, up to HeadsMax; for each head: ID (32), signature (64);
 //	          count, up to HeadsMax; for each commit: size, bytes; InlineMax bytes in all; without heads it asks for a pull
 //	locate    8, count, up to LocateMax; for each: a member's key (32)
@@ -139,7 +139,8 @@ func ReadNews(r *bufio.Reader) (News, error) {
 	}
 }
 
-// ReadFeed reads the next News or Presence of a feed, and skips other frames. At the feed's end the error is io.EOF.
+// ReadFeed reads the next News, Presence, Sources, Edit, Hint, Check or Mismatch of a feed, and skips other frames. At the
+// feed's end the error is io.EOF.
 func ReadFeed(r *bufio.Reader) (any, error) {
 	for {
 		switch kind, data, err := readFrame(r); {
@@ -149,6 +150,16 @@ func ReadFeed(r *bufio.Reader) (any, error) {
 			return decodeNews(data)
 		case kind == presenceFrame:
 			return decodePresence(data)
+		case kind == sourcesFrame:
+			return decodeSources(data)
+		case kind == editFrame:
+			return decodeEdit(data)
+		case kind == hintFrame:
+			return decodeHint(data)
+		case kind == checkFrame:
+			return decodeDigest[Check](data)
+		case kind == mismatchFrame:
+			return decodeDigest[Mismatch](data)
 		}
 	}
 }

@@ -25,7 +25,7 @@ type catalog struct {
 	mu       sync.Mutex // guards the following; no other lock is taken under it
 	table    *mesh.Table
 	changes  uint64 // the number of the last change: see progress.go
-	byTopic  map[[32]byte]*Doc
+	byTag    map[wire.Tag]*Doc
 	unread   map[*Doc]bool // must be loaded to get into the table
 	unsaved  map[*Doc]bool
 	removals map[*Doc]removalNotice
@@ -40,7 +40,7 @@ type removalNotice struct {
 func (x *catalog) init(self commit.Author) {
 	x.wake, x.table = make(chan struct{}, 1), mesh.NewTable(self)
 	x.changes = 1 // so that a comparison of documents without a number differs from none
-	x.byTopic = make(map[[32]byte]*Doc)
+	x.byTag = make(map[wire.Tag]*Doc)
 	x.unread, x.unsaved, x.removals = make(map[*Doc]bool), make(map[*Doc]bool), make(map[*Doc]removalNotice)
 }
 
@@ -48,23 +48,27 @@ func (x *catalog) add(d *Doc) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !d.stored.Forgotten() {
-		x.byTopic[wire.Topic(d.id)] = d
+		x.byTag[d.tag()] = d
 		x.unread[d] = true
 	}
 }
 
 // find returns the document with a topic, or nil.
-func (x *catalog) find(topic [32]byte) *Doc {
+func (x *catalog) find(topic [32]byte) *Doc { return x.findTag(wire.TagOf(topic)) }
+
+func (x *catalog) findTag(tag wire.Tag) *Doc {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.byTopic[topic]
+	return x.byTag[tag]
 }
+
+func (d *Doc) tag() wire.Tag { return wire.TagOf(wire.Topic(d.id)) }
 
 func (x *catalog) remove(d *Doc) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.table.Remove(d.id)
-	delete(x.byTopic, wire.Topic(d.id))
+	delete(x.byTag, d.tag())
 	delete(x.unread, d)
 	delete(x.unsaved, d)
 	delete(x.removals, d)
@@ -197,6 +201,7 @@ func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 	x := &d.mesh.catalog
 	x.mu.Lock()
 	before := x.table.Circle(d.id)
+	d.restriction.before = before
 	if members != nil {
 		x.table.SetMembers(d.id, d.restriction.narrow(members))
 	}
@@ -241,7 +246,7 @@ func (d *Doc) applyMembership(before, after *mesh.Circle) {
 		switch {
 		case before.Has(p.author):
 		case d.isRestricted(): // a workspace's documents come by the hundred, and one comparison covers them all
-			d.mesh.partners.compareSoon(p.author)
+			d.mesh.partners.compareAfterRest(p)
 		default:
 			d.PullSoon(p.id)
 		}

@@ -28,6 +28,8 @@ const (
 	subscribeRounds = 4
 	// retryRounds is the number of comparisons after which one fruitless pull is tried again.
 	retryRounds = 8
+	// restPerSummary limits the comparisons that arriving documents cause to 8 kB a second.
+	restPerSummary = 3 * time.Millisecond
 	// neighbourTag protects the connections to neighbours from the connection manager.
 	neighbourTag = "private-docs"
 )
@@ -40,8 +42,10 @@ type comparison struct {
 	protected       bool // its connection has neighbourTag
 	comparing       bool
 	due             time.Time
-	failures        int  // consecutive failed comparisons
-	silent          bool // it is connected but has not answered, as a replica that is offline does
+	mayDiffer       bool      // the next round must be a comparison, and no mere check
+	rested          time.Time // see compareAfterRest
+	failures        int       // consecutive failed comparisons
+	silent          bool      // it is connected but has not answered, as a replica that is offline does
 	rounds          int
 	subscribedUntil time.Time // it gets news until then
 
@@ -68,7 +72,8 @@ func (c *comparison) subscribed(now time.Time) bool { return now.Before(c.subscr
 
 // restart makes the next comparison due at once, and clears the results of earlier ones.
 func (c *comparison) restart() {
-	c.due, c.silent, c.fruitless, c.settled = time.Time{}, false, nil, mesh.Difference{}
+	c.due, c.mayDiffer = time.Time{}, true
+	c.silent, c.fruitless, c.settled = false, nil, mesh.Difference{}
 }
 
 // compareDue protects the connections to neighbours and starts the comparisons that are due. It returns the time of the
@@ -76,7 +81,7 @@ func (c *comparison) restart() {
 func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 	now, s := time.Now(), &m.partners
 	next := now.Add(m.o.Interval)
-	var due []*partner
+	due := make(map[*partner]bool) // true if a check is enough
 
 	// Decide under the lock, and call the connection manager and start the comparisons after it.
 	s.mu.Lock()
@@ -85,9 +90,9 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 		switch {
 		case !neighbours[a] || p.comparing:
 		case !p.due.After(now):
-			p.comparing = true
+			due[p] = p.mayCheck(now)
+			p.comparing, p.mayDiffer = true, false
 			p.due = now.Add(retry.Jitter(m.o.Interval))
-			due = append(due, p)
 		case p.due.Before(next):
 			next = p.due
 		}
@@ -101,8 +106,8 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 			m.o.Station.Host.ConnManager().Unprotect(id, neighbourTag)
 		}
 	}
-	for _, p := range due {
-		m.o.Station.Background(func(ctx context.Context) { m.endComparison(p, m.compare(ctx, p)) })
+	for p, onlyCheck := range due {
+		m.o.Station.Background(func(ctx context.Context) { m.endComparison(p, m.runRound(ctx, p, onlyCheck)) })
 	}
 	return next
 }
@@ -156,7 +161,6 @@ func (m *Mesh) endComparison(p *partner, err error) {
 func (m *Mesh) compare(ctx context.Context, p *partner) error {
 	ctx, cancel := context.WithTimeout(NoDial(ctx), stream.Timeout)
 	defer cancel()
-	m.retryFruitless(p)
 
 	// The first request has one digest for all shared documents, which is enough if nothing differs.
 	buckets := withTable(m, func(t *mesh.Table) []wire.Digest { return t.Digests(p.author, 1) })
@@ -164,8 +168,10 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 	if err != nil {
 		return err
 	}
-	if err := m.o.Addresses.Remember(ctx, peer.AddrInfo{ID: p.id}); err != nil {
-		m.o.Set.Log.Debug("record addresses of a member", "peer", p.id, "err", err)
+	m.rememberAddrs(ctx, p)
+	if answer.All != (wire.Digest{}) { // else it would refuse a feed
+		sources, _ := m.sourcesFor(p)
+		m.queueFrame(p.author, sources.Frame(), false)
 	}
 
 	// There is nothing to do if the digests are equal, or differ as they did when no pull could help. Queued pulls will
@@ -188,12 +194,22 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 			return err
 		}
 	}
+	m.partners.mu.Lock()
+	p.rested = time.Now().Add(time.Duration(len(answer.Summaries)) * restPerSummary)
+	m.partners.mu.Unlock()
+
 	differences := withTable(m, func(t *mesh.Table) map[commit.ID]mesh.Difference {
 		return t.Differences(p.author, len(buckets), answer)
 	})
 	m.dropShunned(ctx, differences)
 	m.queueDifferences(p, all, differences)
 	return nil
+}
+
+func (m *Mesh) rememberAddrs(ctx context.Context, p *partner) {
+	if err := m.o.Addresses.Remember(ctx, peer.AddrInfo{ID: p.id}); err != nil {
+		m.o.Set.Log.Debug("record addresses of a member", "peer", p.id, "err", err)
+	}
 }
 
 // dropShunned leaves out the documents of a workspace whose index does not name this device at the partner. The partner
@@ -308,18 +324,22 @@ func (m *Mesh) AnswerCompare(st *stream.Stream, from peer.ID, request []byte) er
 		return c
 	})
 	if member {
-		m.partners.mu.Lock()
-		if p := m.partners.get(from); p != nil {
-			p.subscribedUntil = time.Now().Add(subscribeRounds * m.o.Interval)
-			if p.silent { // it is back
-				p.silent, p.due = false, time.Time{}
-				notify.Send(m.partners.wake)
-			}
-		}
-		m.partners.mu.Unlock()
 		m.noteRequest(a, buckets, answer)
-		m.sessions.Greet(a) // a member compares when it starts, connects or goes online
+		m.subscribe(a)
 	}
 	_, err = st.Write(answer.Append([]byte{byte(status)}))
 	return err
+}
+
+// subscribe has news sent to a member that has compared or checked.
+func (m *Mesh) subscribe(member commit.Author) {
+	m.partners.mu.Lock()
+	p := m.partners.of(member)
+	p.subscribedUntil = time.Now().Add(subscribeRounds * m.o.Interval)
+	if p.silent { // it is back
+		p.silent, p.due = false, time.Time{}
+		notify.Send(m.partners.wake)
+	}
+	m.partners.mu.Unlock()
+	m.sessions.Greet(member) // a member compares when it starts, connects or goes online
 }

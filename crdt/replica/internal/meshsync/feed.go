@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -48,6 +49,8 @@ type feed struct {
 	probing bool           // a probe is scheduled
 	out     network.Stream // nil before the first news; owned by that goroutine while busy
 	in      network.Stream // nil if there is none
+
+	lastFrame time.Time // when the last one was queued
 }
 
 // close ends the outgoing stream after the data already written. The feed must not be busy.
@@ -65,7 +68,7 @@ func (d *Doc) Publish(own []block.Block, heads []crdt.Head) {
 }
 
 // Spread sends news of commits that were just stored. from is the peer that has supplied them, or "". Each member
-// forwards all commits that it stores, in order, so the parents of a commit have usually arrived before it.
+// does so in the order in which it stores them, so the parents of a commit have usually arrived before it.
 func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	m, circle := d.mesh, d.Circle()
 	audience := m.partners.audience(circle, from == "")
@@ -73,6 +76,7 @@ func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 		m.DialSoon(circle)
 	}
 	audience = slices.DeleteFunc(audience, func(p *partner) bool { return p.id == from })
+	audience = d.withoutNewcomers(audience, commits)
 	if len(audience) == 0 {
 		return
 	}
@@ -92,9 +96,10 @@ func (d *Doc) Spread(from peer.ID, commits []block.Block, heads []crdt.Head) {
 	if !needsBundle && len(commits) <= wire.HeadsMax && store.SizeOf(commits) <= wire.InlineMax {
 		news.Blocks = commits
 	}
-	frame := news.Frame()
-	for _, p := range audience {
-		m.queueFrame(p.author, frame, from == "" && len(audience) <= syncer.FewMembers)
+	if from == "" {
+		m.sendOwn(audience, news, len(audience) <= syncer.FewMembers)
+	} else {
+		d.forward(from, audience, news, commits)
 	}
 	m.o.Set.Counts.Announced.Add(1)
 }
@@ -130,7 +135,7 @@ func (m *Mesh) queueFrame(to commit.Author, frame []byte, probe bool) {
 	if len(p.feed.backlog) < backlogMax {
 		p.feed.backlog = append(p.feed.backlog, frame...)
 	} else {
-		p.due = time.Time{}
+		p.due, p.mayDiffer = time.Time{}, true
 		notify.Send(s.wake)
 	}
 
@@ -142,6 +147,7 @@ func (m *Mesh) queueFrame(to commit.Author, frame []byte, probe bool) {
 		p.feed.probing = true
 	}
 	s.lastNews = time.Now()
+	p.feed.lastFrame = s.lastNews
 	s.mu.Unlock()
 
 	if write && !m.o.Station.Lingering(func(ctx context.Context) { m.drainBacklog(ctx, p) }) {
@@ -190,7 +196,22 @@ func (m *Mesh) drainBacklog(ctx context.Context, p *partner) {
 func (s *partners) compareSoon(a commit.Author) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p, soon := s.all[a], time.Now().Add(syncer.AgainDelay); p != nil && p.failures == 0 && soon.Before(p.due) {
+	if p := s.all[a]; p != nil {
+		s.compareIn(p, syncer.AgainDelay)
+	}
+}
+
+// compareAfterRest is compareSoon for a change that comes by the thousand. Each comparison may list them all.
+func (s *partners) compareAfterRest(p *partner) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.compareIn(p, max(syncer.AgainDelay, time.Until(p.rested)))
+}
+
+// compareIn brings a comparison forward, unless the partner's backoff runs. mu is held.
+func (s *partners) compareIn(p *partner, delay time.Duration) {
+	p.mayDiffer = true
+	if soon := time.Now().Add(delay); p.failures == 0 && soon.Before(p.due) {
 		p.due = soon
 		notify.Send(s.wake)
 	}
@@ -222,6 +243,13 @@ func (m *Mesh) writeFeed(ctx context.Context, p *partner, data []byte) (err erro
 func (m *Mesh) flushNews() {
 	m.sessions.Leave()
 	s := &m.partners
+	s.mu.Lock()
+	all := slices.Collect(maps.Values(s.all))
+	s.mu.Unlock()
+	for _, p := range all {
+		m.sendHints(p)
+	}
+
 	for end := time.Now().Add(syncer.FlushTimeout); time.Now().Before(end); time.Sleep(flushPoll) {
 		s.mu.Lock()
 		busy := time.Since(s.lastNews) < syncer.LingerTime
@@ -251,51 +279,102 @@ func (m *Mesh) ServeFeed(ctx context.Context, st *stream.Stream) bool {
 	// Only a member may open a feed. It may be silent for long, so it has no deadline.
 	defer st.Abort()
 	from := st.Conn().RemotePeer()
-	if !m.adoptFeed(from, st.Stream) || st.SetReadDeadline(time.Time{}) != nil {
+	p := m.adoptFeed(from, st.Stream)
+	if p == nil {
+		return true
+	}
+	defer m.partners.endFeed(p, st.Stream)
+	if st.SetReadDeadline(time.Time{}) != nil {
 		return true
 	}
 
 	for in := bufio.NewReader(netpath.Reader(m.o.Station.Host, st.Stream)); ; {
 		frame, err := wire.ReadFeed(in)
+		if err == nil {
+			err = m.takeFrame(ctx, from, frame)
+		}
 		if errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrLimit) {
 			m.o.Set.OnFault(from, fault.DocMalformed)
 		}
 		if err != nil {
-			if a, _ := roster.Device(from); err != io.EOF { // the sender notices only at its next news
-				m.partners.compareSoon(a)
+			if err != io.EOF { // the sender notices only at its next news
+				m.partners.compareSoon(p.author)
 			}
 			return true
-		}
-
-		switch frame := frame.(type) {
-		case wire.News:
-			if d := m.catalog.find(frame.Topic); d != nil && (d.IsMember(from) || d.proven.Has(from)) {
-				m.o.Set.Counts.Heard.Add(1)
-				d.applyNews(ctx, from, frame)
-			}
-		case wire.Presence:
-			if d := m.catalog.find(frame.Topic); d != nil && m.sessions.Hear(d, from, frame) != nil {
-				m.o.Set.OnFault(from, fault.DocMalformed)
-			}
 		}
 	}
 }
 
-// adoptFeed accepts a feed from a member of any document, in place of its previous one.
-func (m *Mesh) adoptFeed(from peer.ID, in network.Stream) bool {
+// takeFrame acts on a frame of a feed. An error ends the feed.
+func (m *Mesh) takeFrame(ctx context.Context, from peer.ID, frame any) error {
+	switch frame := frame.(type) {
+	case wire.News:
+		if d := m.subjectOf(from, wire.TagOf(frame.Topic)); d != nil {
+			d.applyNews(ctx, from, frame)
+		}
+	case wire.Edit:
+		if d := m.subjectOf(from, frame.Tag); d != nil {
+			return d.takeEdit(ctx, from, frame)
+		}
+	case wire.Hint:
+		if d := m.subjectOf(from, frame.Tag); d != nil {
+			d.takeHint(ctx, from, frame.ID)
+		}
+	case wire.Presence:
+		if d := m.catalog.find(frame.Topic); d != nil && m.sessions.Hear(d, from, frame) != nil {
+			m.o.Set.OnFault(from, fault.DocMalformed)
+		}
+	case wire.Sources:
+		m.partners.takeSources(from, frame)
+	case wire.Check:
+		m.answerCheck(from, wire.Digest(frame))
+	case wire.Mismatch:
+		m.takeMismatch(from, wire.Digest(frame))
+	}
+	return nil
+}
+
+// subjectOf returns the document of a peer's news, and counts that. It is nil unless the peer may send any.
+func (m *Mesh) subjectOf(from peer.ID, tag wire.Tag) *Doc {
+	d := m.catalog.findTag(tag)
+	if d == nil || (!d.IsMember(from) && !d.proven.Has(from)) {
+		return nil
+	}
+	m.o.Set.Counts.Heard.Add(1)
+	return d
+}
+
+// adoptFeed accepts a feed from a member of any document, in place of its previous one. It returns nil for a stranger.
+func (m *Mesh) adoptFeed(from peer.ID, in network.Stream) *partner {
 	a, err := roster.Device(from)
 	if err != nil || !m.Knows(a) {
-		return false
+		return nil
 	}
-	m.partners.mu.Lock()
-	f := &m.partners.get(from).feed
-	old := f.in
-	f.in = in
-	m.partners.mu.Unlock()
+
+	s := &m.partners
+	s.mu.Lock()
+	p := s.of(a)
+	old := p.feed.in
+	p.feed.in = in
+	p.forgetSources()
+	s.reviewSourcesSoon()
+	s.mu.Unlock()
+
 	if old != nil {
 		_ = old.Reset() // it has usually ended
 	}
-	return true
+	return p
+}
+
+// endFeed forgets a partner's feed, unless another has replaced it.
+func (s *partners) endFeed(p *partner, in network.Stream) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p.feed.in == in {
+		p.feed.in = nil
+		p.forgetSources()
+		s.reviewSourcesSoon()
+	}
 }
 
 // applyNews applies the commits that come with news, and pulls if that is not enough.

@@ -3,16 +3,18 @@
 // A node may have tens of thousands of private documents, and only members may learn that one exists. So there is no
 // topic, and an idle document has no goroutine and is not loaded. Sync is organized by peer instead. For each document
 // a node picks a few members as its neighbours (package mesh). One stream to each connected member, the feed, carries
-// the news of all common documents, and each member forwards the commits that it stores. A periodic comparison of one
-// digest finds the documents for which news was lost. This package decides when and from which peer to pull; package
-// carrier performs the pull, and package membersync checks membership first.
+// the news of all common documents, and members forward commits to those whom the author may not reach. A periodic
+// comparison of one digest finds the documents for which news was lost. This package decides when and from which peer
+// to pull; package carrier performs the pull, and package membersync checks membership first.
 //
 // Start at [Mesh.Run] in partner.go. The files are:
 //
 //	catalog.go   the members and heads of every document, loaded or not
 //	partner.go   the connected members, and the queue of pulls from each
-//	feed.go      news of commits, forwarded among neighbours
+//	feed.go      the streams of news between members
+//	forward.go   who gets a forwarded commit, and who only a hint of it
 //	compare.go   anti-entropy: one digest for all common documents
+//	check.go     the same in one frame, while nothing differs
 //	report.go    one member's versions, for a removal that must have them
 //	progress.go  the versions that each member is known to have
 //	restrict.go  the members of a workspace, which narrow those of its documents

@@ -16,6 +16,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/retry"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/syncer"
 	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
@@ -43,6 +44,8 @@ type partners struct {
 	all      map[commit.Author]*partner
 	urgent   map[*mesh.Circle]bool // circles with an edit that has missed a neighbour
 	lastNews time.Time             // when news was last queued
+
+	sourcesChanged bool
 }
 
 // partner is a connected member. An idle one has no goroutine but the reader of its feed.
@@ -54,6 +57,7 @@ type partner struct {
 	workers int
 	feed    feed
 	comparison
+	forwarding
 }
 
 // pullTask is a queued pull. It is skipped if by its turn the document has the heads, or the partner's digest.
@@ -61,6 +65,8 @@ type pullTask struct {
 	heads []commit.ID
 	seen  mesh.Difference // the difference that a comparison has found, or zero
 	done  chan error      // gets the result; nil or buffered
+
+	notBefore time.Time // the heads may be on their way until then
 }
 
 func (s *partners) init() {
@@ -160,6 +166,7 @@ func (m *Mesh) Run(ctx context.Context) {
 		began := time.Now()
 		online := m.refreshPartners()
 		m.sessions.Refresh()
+		m.reviewSources()
 		next := m.compareDue(m.neighbours(online))
 		timer.Reset(min(time.Until(next), dialler.dialDue(online)))
 		backoff.Sleep(ctx, max(planPause, 10*time.Since(began)))
@@ -198,7 +205,9 @@ func (m *Mesh) noteConnection(id peer.ID, opened bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if opened {
-		s.get(id).restart()
+		p := s.get(id)
+		p.restart()
+		p.forgetSources() // it may have come back with another release
 	}
 	notify.Send(s.wake)
 }
@@ -249,7 +258,10 @@ func (m *Mesh) queue(from peer.ID, d *Doc, e pullTask) {
 			e.done = old.done
 		}
 		if !slices.Equal(old.heads, e.heads) {
-			e.heads, e.seen = nil, mesh.Difference{} // one pull serves both, and must not be dropped
+			e.heads, e.seen = joinHeads(old.heads, e.heads), mesh.Difference{}
+		}
+		if old.notBefore.Before(e.notBefore) {
+			e.notBefore = old.notBefore
 		}
 	}
 	if p.tasks == nil {
@@ -269,6 +281,14 @@ func (m *Mesh) queue(from peer.ID, d *Doc, e pullTask) {
 		p.workers--
 		p.tasks = nil
 	}
+}
+
+// joinHeads returns the heads of one pull that serves two tasks. With none it is never skipped.
+func joinHeads(a, b []commit.ID) []commit.ID {
+	if len(a) == 0 || len(b) == 0 || len(a)+len(b) > wire.HeadsMax {
+		return nil
+	}
+	return slices.Concat(a, b)
 }
 
 // next removes and returns one of a partner's tasks. If there is none, or stop is set, it retires the calling worker
@@ -293,6 +313,9 @@ func (m *Mesh) pullWorker(ctx context.Context, p *partner) {
 		d, e := m.partners.next(p, ctx.Err() != nil || !redial.Connected(m.o.Station.Host, p.id))
 		if d == nil {
 			return
+		}
+		if wait := time.Until(e.notBefore); wait > 0 {
+			backoff.Sleep(ctx, wait)
 		}
 		before := d.digest()
 		err := retry.Do(ctx, m.o.Interval, station.IsBusy, func() error { return d.runPull(ctx, p.id, e) })
@@ -329,8 +352,23 @@ func (d *Doc) runPull(ctx context.Context, from peer.ID, e pullTask) error {
 	if len(e.heads) > 0 && has {
 		return nil
 	}
+	if e.seen != (mesh.Difference{}) && e.seen.Theirs == (wire.Digest{}) && d.wouldBeListed(ctx, from) {
+		return d.mesh.o.Station.Refusal(from, wire.Unknown)
+	}
 	_, err = d.carrier.Pull(NoDial(ctx), from)
 	return err
+}
+
+// wouldBeListed reports whether a member's copy of a workspace's document would name this device. If the member lists none,
+// it lacks the document then. A pull would prove this device's role to it in vain, for each page that it has yet to fetch.
+// Outside of a workspace that pull is needed, since its refusal is how a device learns of its removal.
+func (d *Doc) wouldBeListed(ctx context.Context, at peer.ID) bool {
+	member, err := roster.Device(at)
+	if err != nil || !d.isRestricted() {
+		return false
+	}
+	precedes, err := stored.Query(ctx, d.stored, func(s *stored.State) bool { return roster.Precedes(s.Core, d.mesh.o.Set.Author, member) })
+	return err == nil && precedes
 }
 
 // AnnounceSoon schedules a pull from each neighbour. The pull names this node's heads, so a neighbour that lacks them

@@ -3,6 +3,7 @@ package meshsync
 import (
 	"slices"
 
+	"github.com/p2pnode/p2pnode/block"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/internal/mesh"
 )
@@ -11,6 +12,7 @@ import (
 type restriction struct {
 	admits  func(commit.Author) bool // nil admits all
 	members *mesh.Members            // as the document has them; nil until the first Update with admits
+	before  *mesh.Circle             // the circle before the last Update
 }
 
 // narrow returns those members that are admitted, and remembers all for the next call.
@@ -45,6 +47,27 @@ func (d *Doc) Restrict(admits func(commit.Author) bool) {
 	if after != before {
 		d.applyMembership(before, after)
 	}
+}
+
+// withoutNewcomers leaves out the members to whom some commits have just given a workspace's document. They have yet to
+// fetch it, and a comparison follows in case they have a copy. An edit goes to them all the same.
+func (d *Doc) withoutNewcomers(audience []*partner, commits []block.Block) []*partner {
+	before := withTable(d.mesh, func(*mesh.Table) *mesh.Circle { return d.restriction.before })
+	isNew := func(p *partner) bool { return !before.Has(p.author) }
+	if before == nil || !slices.ContainsFunc(audience, isNew) || !d.isRestricted() || slices.ContainsFunc(commits, mayEdit) {
+		return audience
+	}
+	for _, p := range audience {
+		if isNew(p) {
+			d.mesh.partners.compareAfterRest(p)
+		}
+	}
+	return slices.DeleteFunc(audience, isNew)
+}
+
+func mayEdit(b block.Block) bool {
+	c, _, err := commit.Decode(b)
+	return err != nil || c.Envelope == nil || len(c.Envelope.Sealed) > 0
 }
 
 func (d *Doc) isRestricted() bool {

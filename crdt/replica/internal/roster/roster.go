@@ -250,3 +250,32 @@ func Keepers(core *crdt.Doc) (list []peer.AddrInfo) {
 	}
 	return list
 }
+
+// Precedes reports whether each version that grants a member a role has all amendments that concern a device, besides the
+// device's own.
+func Precedes(core *crdt.Doc, device, member commit.Author) bool {
+	everyone := Everyone(core)
+	own, isKnown := everyone.Find(device)
+	if !isKnown || !everyone.Has(member) {
+		return false
+	}
+	grants := func(e *authority.Entry, to commit.Author) bool {
+		return slices.ContainsFunc(e.Grants, func(g commit.Grant) bool { return g.Card.Device == to })
+	}
+
+	all := Authority(core)
+	var concerning authority.Set
+	for i := range all.Len() {
+		e := all.Entry(i)
+		isGranted := e.Author != device && grants(e, device)
+		if isGranted || (e.Revocation != nil && e.Revocation.Names(own.Card)) {
+			concerning = concerning.With(i)
+		}
+	}
+	for i := range all.Len() {
+		if e := all.Entry(i); grants(e, member) && !e.Past().Covers(concerning) {
+			return false
+		}
+	}
+	return true
+}

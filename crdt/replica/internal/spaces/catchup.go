@@ -216,11 +216,20 @@ func (m *reporter) Differs(doc commit.ID) (version wire.Digest, differs bool) {
 		return version, true
 	case same:
 		return version, false
-	case version != wire.Digest{}, !m.reported, c.depth >= UnreportedToo, doc == root.id:
+	case version != wire.Digest{}, !m.reported, doc == root.id:
+		return version, true
+	case c.depth >= UnreportedToo && !m.hasLeft(root):
 		return version, true
 	}
 	d := root.space.Load().doc(doc)
 	return version, d == nil || !d.isWhole()
+}
+
+// hasLeft reports whether the member has asked to leave a workspace, and has forgotten it. It has delivered its work then.
+func (m *reporter) hasLeft(root *Doc) bool {
+	w := root.Indexed()
+	index, _ := m.of.spaces.mesh.Reported(m.report, root.id)
+	return w != nil && index == wire.Digest{} && m.of.signer == nil && w.Team().HasAsked(m.device)
 }
 
 func (m *reporter) Pull(ctx context.Context, doc commit.ID) (moved bool, err error) {
