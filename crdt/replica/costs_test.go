@@ -28,6 +28,8 @@ type tamperer struct {
 	host.Host
 	skipped  sync.Map     // of peer.ID
 	requests atomic.Int64 // streams besides feeds
+
+	comparisons atomic.Int64
 }
 
 func (h *tamperer) NewStream(ctx context.Context, to peer.ID, ids ...protocol.ID) (network.Stream, error) {
@@ -52,6 +54,9 @@ func (s *tamperedStream) Write(p []byte) (int, error) {
 		s.kind = wire.Kind(p[0])
 		if s.kind != wire.Feed {
 			s.host.requests.Add(1)
+		}
+		if s.kind == wire.Compare {
+			s.host.comparisons.Add(1)
 		}
 	}
 	return s.Stream.Write(p)
@@ -266,10 +271,10 @@ func (s *ledger) Erase(ctx context.Context, prefixes []string) error {
 const pagesInBulk = 40
 
 // fillAcme creates a workspace with pages.
-func (p *person) fillAcme() {
+func (p *person) fillAcme(pages int) {
 	const size = 4000
 	w := must.Get(p.Replica.CreateWorkspace(p.l.ctx, "acme", replica.PrivateOptions{Recovery: replica.NewRecoveryKey().Card()}))
-	for i := range pagesInBulk {
+	for i := range pages {
 		edit(p.l.t, must.Get(w.Create(p.l.ctx, fmt.Sprint(i))), set("text", strings.Repeat("x", size)))
 	}
 }
@@ -281,7 +286,7 @@ func TestNewcomerIsNotAskedForPagesThatItLacks(t *testing.T) {
 		bob := &tamperer{Host: l.host(2)}
 		o.bob = &person{l: l, host: bob, store: memory(), judge: new(reports)}
 		o.bob.run(2, replica.Options{})
-		o.ann.fillAcme()
+		o.ann.fillAcme(pagesInBulk)
 		o.admit(o.bob, commit.Write)
 		l.connect(o.ann, o.bob, o.cem)
 		time.Sleep(time.Minute) // of virtual time
@@ -298,11 +303,29 @@ func TestNewcomerIsNotAskedForPagesThatItLacks(t *testing.T) {
 	})
 }
 
+func TestSlowNewcomerListsThePagesAFewTimes(t *testing.T) {
+	inLabWith(t, 300*time.Millisecond, func(l *lab) {
+		o := &office{lab: l, ann: l.person(1, replica.Options{})}
+		host := &tamperer{Host: l.host(2)}
+		o.bob = &person{l: l, host: host, store: memory(), judge: new(reports)}
+		o.bob.run(2, replica.Options{})
+		o.ann.fillAcme(100)
+
+		o.admit(o.bob, commit.Write)
+		for len(must.Get(o.bob.acme().Pending(l.ctx))) > 0 {
+			time.Sleep(time.Second) // of virtual time
+		}
+		if n := host.comparisons.Load(); n > 14 {
+			t.Errorf("%d requests for comparisons", n)
+		}
+	})
+}
+
 func TestForgottenPagesShareTheirWrites(t *testing.T) {
 	inLab(t, func(l *lab) {
 		store := &ledger{Batching: memory()}
 		ann := l.person(1, replica.Options{Store: store})
-		ann.fillAcme()
+		ann.fillAcme(pagesInBulk)
 		time.Sleep(10 * time.Second) // of virtual time
 
 		before := store.writes.Load()
@@ -318,7 +341,7 @@ func TestRemovedKeeperErasesPagesTogether(t *testing.T) {
 		store := &ledger{Batching: memory()}
 		ann := l.person(1, replica.Options{})
 		keeper := l.keeperFor(store, replica.KeepOptions{}, ann)
-		ann.fillAcme()
+		ann.fillAcme(pagesInBulk)
 		must.Do(ann.acme().Index().AddKeeper(l.ctx, keeper.address()))
 		keeper.expectKept(pagesInBulk + 1)
 

@@ -246,7 +246,7 @@ func (d *Doc) applyMembership(before, after *mesh.Circle) {
 		switch {
 		case before.Has(p.author):
 		case d.isRestricted(): // a workspace's documents come by the hundred, and one comparison covers them all
-			d.mesh.partners.compareAfterRest(p)
+			d.mesh.partners.noteShared(p)
 		default:
 			d.PullSoon(p.id)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -28,8 +29,10 @@ const (
 	subscribeRounds = 4
 	// retryRounds is the number of comparisons after which one fruitless pull is tried again.
 	retryRounds = 8
-	// restPerSummary limits the comparisons that arriving documents cause to 8 kB a second.
-	restPerSummary = 3 * time.Millisecond
+	// While documents arrive at most fillPause apart, a list of them is requested again when a fillShare-th of its length
+	// has arrived.
+	fillPause = 3 * time.Second
+	fillShare = 2
 	// neighbourTag protects the connections to neighbours from the connection manager.
 	neighbourTag = "private-docs"
 )
@@ -42,12 +45,16 @@ type comparison struct {
 	protected       bool // its connection has neighbourTag
 	comparing       bool
 	due             time.Time
-	mayDiffer       bool      // the next round must be a comparison, and no mere check
-	rested          time.Time // see compareAfterRest
-	failures        int       // consecutive failed comparisons
-	silent          bool      // it is connected but has not answered, as a replica that is offline does
+	mayDiffer       bool // the next round must be a comparison, and no mere check
+	failures        int  // consecutive failed comparisons
+	silent          bool // it is connected but has not answered, as a replica that is offline does
 	rounds          int
 	subscribedUntil time.Time // it gets news until then
+
+	lastRound  time.Time
+	listed     int // documents in the last answer
+	shared     int // documents that were newly shared since then
+	lastShared time.Time
 
 	// Some differences last: a member has not joined a document, has forgotten it, or was removed. They must not cost a
 	// pull, or a list of documents, in every round.
@@ -70,9 +77,15 @@ func (f fruitless) covers(now mesh.Difference, circle *mesh.Circle) bool {
 
 func (c *comparison) subscribed(now time.Time) bool { return now.Before(c.subscribedUntil) }
 
+// isFilling reports whether the partner's list is not worth its bytes now, because the documents of a workspace are
+// arriving by the thousand. It would name all that have yet to come. A partner that does not fill compares as usual.
+func (c *comparison) isFilling(now time.Time) bool {
+	return now.Sub(c.lastShared) < fillPause && c.shared < c.listed/fillShare
+}
+
 // restart makes the next comparison due at once, and clears the results of earlier ones.
 func (c *comparison) restart() {
-	c.due, c.mayDiffer = time.Time{}, true
+	c.due, c.mayDiffer, c.listed = time.Time{}, true, 0
 	c.silent, c.fruitless, c.settled = false, nil, mesh.Difference{}
 }
 
@@ -89,7 +102,11 @@ func (m *Mesh) compareDue(neighbours map[commit.Author]bool) time.Time {
 	for a, p := range s.all {
 		switch {
 		case !neighbours[a] || p.comparing:
+		case !p.due.After(now) && p.isFilling(now) && now.Sub(p.lastRound) < m.o.Interval:
+			p.due = now.Add(syncer.AgainDelay)
+			next = slices.MinFunc([]time.Time{next, p.due}, time.Time.Compare)
 		case !p.due.After(now):
+			p.lastRound = now
 			due[p] = p.mayCheck(now)
 			p.comparing, p.mayDiffer = true, false
 			p.due = now.Add(retry.Jitter(m.o.Interval))
@@ -178,13 +195,17 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 	// change them, so they must end first.
 	all := mesh.Difference{Mine: buckets[0], Theirs: answer.All}
 	m.partners.mu.Lock()
-	settled, pulling := all == p.settled, len(p.tasks) > 0
+	settled, pulling, filling := all == p.settled, len(p.tasks) > 0, p.isFilling(time.Now())
 	m.partners.mu.Unlock()
 	if all.Mine == all.Theirs || settled {
 		return nil
 	}
 	if pulling {
 		return errPulling
+	}
+	if filling {
+		m.partners.compareSoon(p.author)
+		return nil
 	}
 
 	// If the peer has not listed its documents, ask again with finer buckets.
@@ -195,7 +216,7 @@ func (m *Mesh) compare(ctx context.Context, p *partner) error {
 		}
 	}
 	m.partners.mu.Lock()
-	p.rested = time.Now().Add(time.Duration(len(answer.Summaries)) * restPerSummary)
+	p.listed, p.shared = len(answer.Summaries), 0
 	m.partners.mu.Unlock()
 
 	differences := withTable(m, func(t *mesh.Table) map[commit.ID]mesh.Difference {

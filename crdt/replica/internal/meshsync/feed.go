@@ -197,21 +197,23 @@ func (s *partners) compareSoon(a commit.Author) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.all[a]; p != nil {
-		s.compareIn(p, syncer.AgainDelay)
+		s.hurry(p)
 	}
 }
 
-// compareAfterRest is compareSoon for a change that comes by the thousand. Each comparison may list them all.
-func (s *partners) compareAfterRest(p *partner) {
+// noteShared is compareSoon for a workspace's document that is now shared with a partner: see comparison.isFilling.
+func (s *partners) noteShared(p *partner) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.compareIn(p, max(syncer.AgainDelay, time.Until(p.rested)))
+	p.shared++
+	p.lastShared = time.Now()
+	s.hurry(p)
 }
 
-// compareIn brings a comparison forward, unless the partner's backoff runs. mu is held.
-func (s *partners) compareIn(p *partner, delay time.Duration) {
+// hurry brings a comparison forward, unless the partner's backoff runs. mu is held.
+func (s *partners) hurry(p *partner) {
 	p.mayDiffer = true
-	if soon := time.Now().Add(delay); p.failures == 0 && soon.Before(p.due) {
+	if soon := time.Now().Add(syncer.AgainDelay); p.failures == 0 && soon.Before(p.due) {
 		p.due = soon
 		notify.Send(s.wake)
 	}

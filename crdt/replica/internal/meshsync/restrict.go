@@ -59,7 +59,7 @@ func (d *Doc) withoutNewcomers(audience []*partner, commits []block.Block) []*pa
 	}
 	for _, p := range audience {
 		if isNew(p) {
-			d.mesh.partners.compareAfterRest(p)
+			d.mesh.partners.compareSoon(p.author)
 		}
 	}
 	return slices.DeleteFunc(audience, isNew)
