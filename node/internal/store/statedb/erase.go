@@ -1,10 +1,10 @@
 package statedb
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -28,15 +28,13 @@ const erasePrefix = "!erase/"
 // It rewrites the tables that overlap the prefixes, and other writers wait meanwhile. No prefix may be empty.
 func (db *DB) Erase(prefixes []string) error {
 	return db.withTurn(func() error {
-		err := db.write(func(b *pebble.Batch) (err error) {
-			for _, p := range prefixes { // also without keys: the tombstone brings the tables of deleted values into the compaction
-				start := []byte(p)
-				err = errors.Join(err, b.DeleteRange(start, failstop.PrefixEnd(start), nil))
+		err := db.write(func(b *pebble.Batch) error {
+			for _, group := range byFolder(prefixes) {
+				if err := db.instance.addErasure(b, group); err != nil {
+					return db.noteDamage(err)
+				}
 			}
-			for _, p := range commonPrefixes(prefixes) {
-				err = errors.Join(err, b.Set([]byte(erasePrefix+p), nil, nil))
-			}
-			return err
+			return nil
 		})
 		if err != nil {
 			return err
@@ -45,22 +43,67 @@ func (db *DB) Erase(prefixes []string) error {
 	})
 }
 
-// commonPrefixes replaces the prefixes that differ only after their last slash with the part that they share. Their
-// tombstones lie in one table, so a compaction for each would rewrite the same files.
-func commonPrefixes(prefixes []string) []string {
-	common := make(map[string]string)
-	for _, p := range prefixes {
+// byFolder groups the prefixes that differ only after their last slash, and sorts each group. Their tombstones lie in one
+// table, so a compaction for each would rewrite the same files.
+func byFolder(prefixes []string) map[string][]string {
+	groups := make(map[string][]string)
+	for _, p := range slices.Sorted(slices.Values(prefixes)) {
 		folder, _ := path.Split(p)
-		if folder == "" {
-			folder = p
-		}
-		shared := cmp.Or(common[folder], p)
-		for !strings.HasPrefix(p, shared) {
-			shared = shared[:len(shared)-1]
-		}
-		common[folder] = shared
+		folder = cmp.Or(folder, p)
+		groups[folder] = append(groups[folder], p)
 	}
-	return slices.Sorted(maps.Values(common))
+	return groups
+}
+
+// addErasure adds the tombstones for a group of prefixes to a batch, and one key below erasePrefix. A prefix without keys
+// needs its tombstone too, which brings the tables of deleted values into the compaction.
+func (in *instance) addErasure(b *pebble.Batch, group []string) error {
+	shared := commonPrefix(group[0], group[len(group)-1])
+	ranges, err := in.rangesOf(shared, group)
+	for _, s := range ranges {
+		err = errors.Join(err, b.DeleteRange(s.start, s.end, nil))
+	}
+	return errors.Join(err, b.Set([]byte(erasePrefix+shared), nil, nil))
+}
+
+func commonPrefix(a, b string) string {
+	for !strings.HasPrefix(b, a) {
+		a = a[:len(a)-1]
+	}
+	return a
+}
+
+// A keyRange is the keys from start up to end, without that.
+type keyRange struct{ start, end []byte }
+
+// rangesOf returns ranges that hold the keys with one of some sorted prefixes, and no other key. Prefixes without a key between
+// them share one, since tombstones are costly by the thousand. All begin with shared. The caller has the turn.
+func (in *instance) rangesOf(shared string, prefixes []string) (ranges []keyRange, _ error) {
+	var next []byte // the first key from the last range's end on, unless it lies before that
+	for _, p := range prefixes {
+		s := keyRange{[]byte(p), failstop.PrefixEnd([]byte(p))}
+		if len(ranges) == 0 {
+			ranges = append(ranges, s)
+			continue
+		}
+
+		last := &ranges[len(ranges)-1]
+		if bytes.Compare(s.start, last.end) < 0 { // an earlier prefix covers it
+			continue
+		}
+		if bytes.Compare(next, last.end) < 0 {
+			next = failstop.PrefixEnd([]byte(shared))
+			if err := in.scan([]byte(shared), last.end, func(key, _ []byte) bool { next = bytes.Clone(key); return false }); err != nil {
+				return nil, err
+			}
+		}
+		if bytes.Compare(next, s.start) < 0 {
+			ranges = append(ranges, s)
+		} else {
+			last.end = s.end
+		}
+	}
+	return ranges, nil
 }
 
 // finishErasure rewrites the files that hold erased values. The caller has the turn.

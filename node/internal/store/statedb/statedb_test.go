@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -223,6 +224,29 @@ func TestEraseKeepsTheKeysBetweenItsPrefixes(t *testing.T) {
 	}
 	if after, err := entries(db); err != nil || after["/m/doc2/0"] != "stays" {
 		t.Errorf("the key in between is gone: %v", err)
+	}
+}
+
+func TestEraseRemovesExactlyItsPrefixes(t *testing.T) {
+	db := open(t, at(t.TempDir()))
+	for seed := range uint64(5) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		var changes []Change
+		var prefixes []string
+		for range 100 {
+			changes = append(changes, Change{Key: fmt.Appendf(nil, "/%d/%d/k", rng.IntN(3), rng.IntN(300)), Value: []byte("v")})
+			prefixes = append(prefixes, fmt.Sprintf("/%d/%d", rng.IntN(4), 10+rng.IntN(290)))
+		}
+		must.Succeed(t, db.Commit(changes))
+		want := must.Get(entries(db))
+		maps.DeleteFunc(want, func(key, _ string) bool {
+			return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(key, p) })
+		})
+
+		must.Succeed(t, db.Erase(prefixes))
+		if got := must.Get(entries(db)); !maps.Equal(got, want) {
+			t.Fatalf("seed %d: %d entries are left, want %d", seed, len(got), len(want))
+		}
 	}
 }
 
