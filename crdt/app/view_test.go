@@ -118,7 +118,7 @@ func TestKeysSortByValue(t *testing.T) {
 	sorted := []any{
 		false, true,
 		math.Inf(-1), int64(math.MinInt64), int64(math.MinInt64 + 1), -2049, -2, -1.5, -1, -1e-300, 0, 0.5, app.Counter(1), 2, 10,
-		1 << 53, 1<<53 + 1, float64(1<<53 + 2), int64(math.MaxInt64), uint64(math.MaxUint64 - 1), uint64(math.MaxUint64), 1e30,
+		int64(1 << 53), int64(1<<53 + 1), float64(1<<53 + 2), int64(math.MaxInt64), uint64(math.MaxUint64 - 1), uint64(math.MaxUint64), 1e30,
 		time.Time{}, time.Unix(-1, 0), day.In(time.FixedZone("", 5*3600)), day.Add(1), day.AddDate(500, 0, 0),
 		"", "\x00", "\x00\x00", "\x01", "a", "a\x00", app.NewText("ab"), "b", "é",
 	}
@@ -136,7 +136,7 @@ func TestKeysSortByValue(t *testing.T) {
 	if len(up) != len(sorted) || !slices.IsSorted(up) || !slices.Equal(up, down) {
 		t.Errorf("ascending %v, descending from the end %v", up, down)
 	}
-	for _, pair := range [][2]any{{math.Copysign(0, -1), 0}, {-2.0, -2}, {uint(10), 10}, {1<<53 + 2, float64(1<<53 + 2)}} {
+	for _, pair := range [][2]any{{math.Copysign(0, -1), 0}, {-2.0, -2}, {uint(10), 10}, {int64(1<<53 + 2), float64(1<<53 + 2)}} {
 		got := valuesOf(view.Read(ctx, app.Range{Prefix: app.Key{"up", pair[0]}}))
 		same(t, got, []int{slices.Index(sorted, pair[1])})
 	}
