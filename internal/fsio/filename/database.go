@@ -14,4 +14,3 @@ func DatabaseOf(name string) (database string, isJournal bool) {
 	}
 	return name, false
 }
-
