@@ -125,7 +125,10 @@ func (s *state) enter(ctx context.Context, page feed.Change, rowsOf rowsFunc) er
 			s.missing[page.ID] = nil
 			return s.order.remove(ctx, page.ID)
 		case err == nil:
-			rows, err = derive(page, content, rowsOf)
+			rows, err = deriveAside(ctx, page, content, rowsOf)
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
 		case !errors.Is(err, store.ErrDamaged):
 			return err
 		}
@@ -134,6 +137,24 @@ func (s *state) enter(ctx context.Context, page feed.Change, rowsOf rowsFunc) er
 		}
 	}
 	return s.replace(ctx, page.ID, rows)
+}
+
+// deriveAside is derive until ctx ends. A Close must not wait for the app's function, which may be its caller.
+func deriveAside(ctx context.Context, page feed.Change, content []crdt.Delta, rowsOf rowsFunc) ([]Row, error) {
+	var rows []Row
+	err := errors.New("the view's function has ended its goroutine")
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		rows, err = derive(page, content, rowsOf)
+	}()
+
+	select {
+	case <-done:
+		return rows, err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 }
 
 // derive calls a view's function. A panic would end the process at each start, for content that any writer can store.
