@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -132,7 +133,8 @@ func testDaemons(t *testing.T, loopback bool) {
 	if ids := strings.Join(b.Connected(), " "); !strings.Contains(ids, c.ID().String()) {
 		t.Errorf("%s is connected to %q, not to %s", b, ids, c.ID())
 	}
-	text := bytes.Repeat([]byte("some text"), 10_000)
+	text := make([]byte, 90_000)                  // which no compression shrinks on the line
+	_, _ = rand.NewChaCha8([32]byte{}).Read(text) // it never fails
 	root, err := daemon(t, a).Provide(ctx, text)
 	if err != nil {
 		t.Fatal(err)
