@@ -37,6 +37,7 @@ func workspaceMethods() []method {
 		{"replica.Workspace.DeleteView", 0, with("unused")},
 		{"replica.Workspace.OpenView", varies, with(replica.ViewOptions{Name: "rows", Rows: noRows})},
 		{"replica.Workspace.Create", varies, with("")},
+		{"replica.Workspace.CreateWith", varies, with("", func(*crdt.Tx, []commit.ID) error { return nil })},
 		{"replica.Workspace.Creator", varies, with("plan")},
 		{"replica.Workspace.Delete", varies, with("plan")},
 		{"replica.Workspace.Delivery", 0, nil},

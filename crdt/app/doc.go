@@ -60,9 +60,9 @@ func adopt[T any](ctx context.Context, a *App, doc *replica.Doc, c *codec, secre
 // begin writes the empty texts and collections of a new document, and adds its keepers.
 func (d *Doc[T]) begin(ctx context.Context) error {
 	_, err := d.trees.Edit(ctx, doctree.Edit{Func: func(*docvalue.Node) (*docvalue.Node, error) {
-		return d.codec.withType(encode(d.codec, nil, reflect.Zero(d.codec.t))), nil
+		return d.codec.firstRoot(), nil
 	}})
-	if err != nil || d.doc.Workspace() != nil { // a workspace has brought its keepers
+	if err != nil {
 		return err
 	}
 	return d.addKeepers(ctx)

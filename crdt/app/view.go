@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -57,6 +58,9 @@ func OpenView[T, R any](w *Workspace, name string, f func(p Page[T], add func(ro
 	if f == nil {
 		return nil, fmt.Errorf("open view %.80q: the function is nil", name)
 	}
+	if t := reflect.TypeFor[R](); hasOnlyHiddenFields(t) {
+		return nil, fmt.Errorf("open view %.80q: %w: a row is stored as JSON, so export the fields of %v", name, ErrValue, t)
+	}
 	c, err := compileRoot[T](w.index.app)
 	if err != nil {
 		return nil, err
@@ -64,7 +68,7 @@ func OpenView[T, R any](w *Workspace, name string, f func(p Page[T], add func(ro
 
 	rowsOf := func(page replica.PageChange, content []crdt.Delta) ([]replica.ViewRow, error) {
 		root := withoutNames(docvalue.Apply(nil, content))
-		if !c.isTypeOf(root) || (c.docType != "" && isBlank(root)) { // a new page gets its type in a second write
+		if !c.isTypeOf(root) || (c.docType != "" && isBlank(root)) { // an import fills its pages after it has made all
 			return nil, nil
 		}
 		p := Page[T]{PageInfo: pageInfoOf(page)}
@@ -95,6 +99,16 @@ func collectRows[T, R any](p Page[T], f func(Page[T], func(R, ...any))) (rows []
 		failed = errors.Join(keyErr, err)
 	})
 	return rows, failed
+}
+
+// hasOnlyHiddenFields reports whether JSON would lose all of a struct.
+func hasOnlyHiddenFields(t reflect.Type) bool {
+	if t.Kind() != reflect.Struct || t.NumField() == 0 {
+		return false
+	}
+	p := reflect.PointerTo(t)
+	encodesItself := p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	return !encodesItself && !slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported)
 }
 
 // fieldsOf describes a type, and the fields of a struct.

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -340,4 +341,39 @@ func TestRowsAreErasedWithTheirPage(t *testing.T) {
 	same(t, onDisk(), []bool{false, false, true})
 	check(team.Forget(ctx))
 	same(t, onDisk(), []bool{false, false, false})
+}
+
+func TestNoReaderFindsAPageWithoutItsType(t *testing.T) {
+	ctx := t.Context()
+	w := must(device(t, "").CreateWorkspace(ctx, "team"))
+	const pages = 40
+	var creating sync.WaitGroup
+	defer creating.Wait()
+	creating.Go(func() {
+		for i := range pages {
+			must(app.CreateIn[Issue](ctx, w, fmt.Sprint(i))).Close()
+		}
+	})
+
+	seen := make(map[string]bool)
+	for changes, err := range w.Changes(ctx, "") {
+		for _, page := range must(changes, err).Pages {
+			seen[page.ID] = true
+			if page.Type != "issue" {
+				t.Errorf("page %q has the type %q", page.Name, page.Type)
+			}
+		}
+		if len(seen) == pages {
+			break
+		}
+	}
+}
+
+func TestRowThatJSONWouldEmptyIsRefused(t *testing.T) {
+	type hidden struct{ title string }
+	w := must(device(t, "").CreateWorkspace(t.Context(), "team"))
+	_, err := app.OpenView(w, "titles", func(p app.Page[Issue], add func(hidden, ...any)) { add(hidden{p.Value.Title}) }, app.ViewOptions{})
+	if !errors.Is(err, app.ErrValue) {
+		t.Errorf("the error is %v", err)
+	}
 }

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 
+	"github.com/p2pnode/p2pnode/crdt"
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
 // Errors of workspaces.
@@ -106,15 +108,18 @@ func (w *Workspace) Reapply(ctx context.Context, key string) (LostWork, error) {
 // CreateIn creates a document in a workspace. It needs the role Write, and works offline. The name is the same for all
 // members, and may be ""; the error is [ErrName] if it is taken.
 func CreateIn[T any](ctx context.Context, w *Workspace, name string) (*Doc[T], error) {
-	d, err := openIn[T](ctx, w, w.space.Create, name)
+	c, err := compileRoot[T](w.index.app)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.begin(ctx); err != nil {
-		d.Close()
-		return nil, fmt.Errorf("document %s was created, and is empty: %w", d.ID(), err)
+	doc, err := w.space.CreateWith(ctx, name, func(tx *crdt.Tx, heads []commit.ID) error {
+		empty := docvalue.New(docvalue.Object)
+		return docvalue.Edit{Version: heads, Base: empty, Draft: c.firstRoot(), Now: empty}.Write(tx)
+	})
+	if err != nil {
+		return nil, err
 	}
-	return d, nil
+	return open[T](ctx, w.index.app, doc, c)
 }
 
 // LoadIn opens a document of a workspace by its name or ID, and fetches it if need be. So a link is just [Doc.ID]. The

@@ -3,6 +3,7 @@ package app
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/internal/base/docitem"
@@ -45,8 +46,9 @@ func (c *codec) isTypeOf(root *docvalue.Node) bool {
 	return c.docType == "" || stored == "" || stored == c.docType
 }
 
-// withType returns the root of a new document with the name of its type.
-func (c *codec) withType(root *docvalue.Node) *docvalue.Node {
+// firstRoot returns the root of a new document: its empty texts and collections, and the name of its type.
+func (c *codec) firstRoot() *docvalue.Node {
+	root := encode(c, nil, reflect.Zero(c.t))
 	if c.docType == "" {
 		return root
 	}
