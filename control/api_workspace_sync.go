@@ -12,6 +12,7 @@ import (
 type SyncPeer struct {
 	Device      string       `json:"device"`
 	Peer        string       `json:"peer"`
+	Name        string       `json:"name,omitempty"` // of its member
 	Keeper      bool         `json:"keeper,omitempty"`
 	Online      bool         `json:"online"` // it has just answered
 	LastContact time.Time    `json:"last_contact,omitzero"`
@@ -38,7 +39,7 @@ func workspaceCatchUp(ctx context.Context, _ *request, w *replica.Workspace) (an
 }
 
 func syncPeerOf(p replica.Peer) SyncPeer {
-	x := SyncPeer{Device: p.Device.String(), Peer: p.ID.String(), Keeper: p.Keeper, Online: p.Online, LastContact: p.LastContact.UTC(), Behind: p.Behind}
+	x := SyncPeer{Device: p.Device.String(), Peer: p.ID.String(), Name: p.Name, Keeper: p.Keeper, Online: p.Online, LastContact: p.LastContact.UTC(), Behind: p.Behind}
 	if p.Problem != nil {
 		x.Problem = &SyncProblem{string(p.Problem.Cause), p.Problem.Message, p.Problem.Remedy, p.Problem.Time.UTC()}
 	}

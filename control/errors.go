@@ -154,7 +154,7 @@ func baseClasses() []class {
 		{CodeUnreachable, "the daemon is stopping", true, is(node.ErrClosed)},
 		{CodeLocked, "", false, is(node.ErrSharedFolder)},
 		{CodeLocked, "end that process, or give each repo a folder of its own; cp -aL copies a repo with its linked folders", true, folderLocked},
-		{CodeLocked, "wait for that process to finish; if it is the daemon, stop it: p2pnode stop", true, as[*node.LockedError]},
+		{CodeLocked, "wait for that process to finish, or close its app; if it is the daemon, stop it: p2pnode stop", true, as[*node.LockedError]},
 		{CodeNoRepo, "run p2pnode init, or choose another repo with --repo", false, is(node.ErrNoRepo)},
 		{CodeGeneral, "choose another folder with --repo; to copy Kubo's content there: p2pnode import-kubo --repo FOLDER KUBO_FOLDER", false, is(node.ErrKubo)},
 		{CodeGeneral, "use the newer p2pnode version that last opened this repo", false, is(node.ErrRepoVersion)},

@@ -79,6 +79,11 @@ func (n *Node) countRestored(ctx context.Context) (count int) {
 	return count
 }
 
+func (n *Node) syncsDocs() bool {
+	docs, err := n.Docs()
+	return err == nil && docs.Online()
+}
+
 // syncPeers returns the other devices of the private documents.
 func (n *Node) syncPeers(ctx context.Context) ([]replica.Peer, error) {
 	docs, err := n.Docs()

@@ -48,7 +48,7 @@ type Finding struct {
 func (n *Node) doctor() *doctor.Doctor {
 	d := &doctor.Doctor{Blocks: n.Local(), Sizes: n.store, Collector: n.collector, Files: n.collector, Downloads: n.downloads, ReadOnly: n.readOnly,
 		Standing: n.scores, Clocks: n.clocks, Tickets: doctorTickets{n}, Restored: n.countRestored, Keeping: n.doctorKeeping(),
-		Peers: n.syncPeers, Following: n.doctorFollowing}
+		Peers: n.syncPeers, Syncs: n.syncsDocs, Following: n.doctorFollowing}
 	if n.disk != nil {
 		d.Disk = n.disk
 		d.Stalled = n.stalled

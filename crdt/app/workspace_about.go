@@ -66,7 +66,8 @@ func (w *Workspace) WaitDelivered(ctx context.Context) error { return w.space.Wa
 type WorkspaceStatus struct {
 	// Delivered means that other devices have just confirmed all edits, or that there is no other member or keeper.
 	Delivered bool
-	// Undelivered lists the documents that none has confirmed. The workspace's own ID stands for its list and members.
+	// Undelivered lists the documents that none has just confirmed, which is all while the others are off. [Peer.Behind]
+	// remembers what those had. The workspace's own ID stands for its list and members.
 	Undelivered []WorkspaceDoc
 	// Unsent lists those with an attachment that no other device is known to have in full: see [Status].
 	Unsent []WorkspaceDoc

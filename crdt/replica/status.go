@@ -33,6 +33,7 @@ const (
 type Peer struct {
 	Device commit.Author
 	ID     peer.ID // of the same key
+	Name   string  // in a workspace, the label that package app has stored for its member, or ""; any writer can change it
 	Keeper bool
 	// Online means that it has just answered.
 	Online bool
@@ -113,7 +114,12 @@ func (w *Workspace) Peers(ctx context.Context) (list []Peer, err error) {
 			}
 		}
 		list = r.peersOf(ctx, sharedDocs{docs[0].Circle(): docs})
-		return ctx.Err()
+
+		names, err := w.names(ctx)
+		for i, p := range list {
+			list[i].Name = nameIn(names, w.inner.Team().Person(p.Device), p.Device)
+		}
+		return cmp.Or(err, ctx.Err())
 	})
 	if err != nil {
 		return nil, err

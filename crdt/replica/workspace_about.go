@@ -44,15 +44,14 @@ type FormerMember struct {
 // FormerMembers returns the persons who have lost their role and have none now, in the order of their removal.
 func (w *Workspace) FormerMembers(ctx context.Context) (list []FormerMember, err error) {
 	err = w.inner.Call(ctx, "list the former members of", func(ctx context.Context, _ *workspace.Listing) error {
-		entry, _, err := w.index.Get(ctx, docitem.NamesKey)
+		names, err := w.names(ctx)
 		if err != nil {
 			return err
 		}
-		names, _ := entry.(map[string]any)
 
 		list = byPerson(w.inner.Team().Former())
 		for i, m := range list {
-			list[i].Name = m.nameIn(names)
+			list[i].Name = nameIn(names, m.Person, m.Devices...)
 		}
 		return nil
 	})
@@ -71,9 +70,16 @@ func byPerson(cards []commit.Card) (list []FormerMember) {
 	return list
 }
 
+// names returns the members' labels by their keys.
+func (w *Workspace) names(ctx context.Context) (map[string]any, error) {
+	entry, _, err := w.index.Get(ctx, docitem.NamesKey)
+	names, _ := entry.(map[string]any)
+	return names, err
+}
+
 // nameIn also looks under the member's devices: before it is linked, a device's key is its person's.
-func (m FormerMember) nameIn(names map[string]any) string {
-	for _, key := range append([]commit.Author{commit.Author(m.Person)}, m.Devices...) {
+func nameIn(names map[string]any, person commit.Person, devices ...commit.Author) string {
+	for _, key := range append([]commit.Author{commit.Author(person)}, devices...) {
 		if name, ok := names[key.String()].(string); ok && len(name) <= NameSizeMax {
 			return name
 		}

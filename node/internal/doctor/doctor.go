@@ -49,6 +49,7 @@ type Doctor struct {
 	Tickets   Tickets
 	Restored  func(context.Context) int                     // counts the documents whose members await a confirmation
 	Peers     func(context.Context) ([]replica.Peer, error) // the other devices of private documents
+	Syncs     func() bool                                   // their sync is on; required with Peers
 	Keeping   *Keeping                                      // nil unless the node is a keeper of documents
 	Following func(context.Context) []FollowingPin
 	Network   // zero while the node is offline

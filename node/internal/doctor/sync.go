@@ -18,6 +18,10 @@ func (d *Doctor) checkSync(ctx context.Context) (list []Finding) {
 		return nil
 	}
 
+	if d.Host != nil && !d.Syncs() {
+		return []Finding{warning("the sync of documents is off", "turn it on: p2pnode doc sync on, or in an app SetOnline(true)")}
+	}
+
 	online, behind := 0, 0
 	for _, p := range peers {
 		if p.Online {

@@ -42,7 +42,7 @@ func workspaceAboutCommands(a *app) []*cobra.Command {
 }
 
 func workspaceDeliveryCommand(a *app) *cobra.Command {
-	cmd := a.docAt(env.Writes(), "delivery WORKSPACE", "List the documents of which only this node has edits or attachments", cobra.ExactArgs(1),
+	cmd := a.docAt(env.Reads(), "delivery WORKSPACE", "List the documents of which only this node has edits or attachments", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			a.noteAllSpared(cmd.Context(), b, args[0])
 			d, err := b.WorkspaceDelivery(cmd.Context(), args[0])

@@ -28,6 +28,10 @@ func (a *app) notePeers(peers []control.SyncPeer) {
 		if p.Keeper {
 			kind = "keeper"
 		}
+		who := p.Peer
+		if p.Name != "" {
+			who += " (" + env.Display(p.Name) + ")"
+		}
 		if !p.Online && p.LastContact.IsZero() {
 			contact = "no contact yet"
 		} else if !p.Online {
@@ -37,7 +41,7 @@ func (a *app) notePeers(peers []control.SyncPeer) {
 			behind = "behind in " + env.Count(p.Behind, "document")
 		}
 
-		a.Note("%s %s: %s, %s", kind, p.Peer, contact, behind)
+		a.Note("%s %s: %s, %s", kind, who, contact, behind)
 		if p.Problem != nil {
 			a.Note("  %s; %s", env.Display(p.Problem.Message), env.Display(p.Problem.Remedy))
 		}

@@ -41,7 +41,10 @@ func doctorCommand(a *app) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			if len(args) == 0 {
-				return a.With(ctx, func(b *env.Backend) error { return a.printFindings(b.Doctor(ctx)) })
+				return a.With(ctx, func(b *env.Backend) error {
+					a.noteApp(ctx, b)
+					return a.printFindings(b.Doctor(ctx))
+				})
 			}
 
 			about, err := a.Ticket(env.JoinTicket(args)[0])
@@ -91,6 +94,13 @@ func (a *app) withTicket(ctx context.Context, text string, f func(*env.Backend) 
 		drop()
 	}
 	return err
+}
+
+// noteApp warns that the remedies are a daemon's, if an app has the repo open.
+func (a *app) noteApp(ctx context.Context, b *env.Backend) {
+	if status, err := b.Status(ctx); err == nil && status.App {
+		a.Note("an app (process %d) has this repo open, and reads no config.toml: where a remedy names a setting or a daemon, change the app's options", status.PID)
+	}
 }
 
 // withoutDaemon corrects the verdict on local content for a node that ends with this command, and so serves no peer.
