@@ -44,14 +44,23 @@ func (w *Workspace) Copy(ctx context.Context, from *Doc, name string) (*Doc, err
 	return w.index.replica.Lookup(created.ID())
 }
 
-// CreateWith is [Workspace.Create] for a document whose first edit is stored in the same write, so that no reader or crash
-// finds it without. first makes that edit to the empty document, which has these heads. It must not call the workspace.
-func (w *Workspace) CreateWith(ctx context.Context, name string, first func(tx *crdt.Tx, heads []commit.ID) error) (*Doc, error) {
-	if first == nil {
-		return w.Create(ctx, name)
+// CreateWith is [Workspace.Create] for a document whose content is stored in the same write, so that no reader or crash
+// finds it without. fill writes that content into an empty document in memory, which has these heads.
+func (w *Workspace) CreateWith(ctx context.Context, name string, fill func(tx *crdt.Tx, heads []commit.ID) error) (*Doc, error) {
+	if err := w.Index().stored.Alive(); err != nil {
+		return nil, err
 	}
+	if fill == nil {
+		return nil, fmt.Errorf("create %.80q: the function is nil", name)
+	}
+	key := w.index.replica.o.Key
+	draft, err := newDraft(key, fill)
+	if err != nil {
+		return nil, fmt.Errorf("create %.80q: %w", name, err)
+	}
+
 	created, err := w.inner.CreateWith(ctx, name, func(wall uint64, beginning []block.Block, head crdt.Head) ([]block.Block, crdt.Head, error) {
-		return appendFirstEdit(w.index.replica.o.Key, wall, beginning, head, first)
+		return draft.ForkOnto(key, wall, beginning, head)
 	})
 	if err != nil {
 		return nil, err
@@ -59,28 +68,23 @@ func (w *Workspace) CreateWith(ctx context.Context, name string, first func(tx *
 	return w.index.replica.Lookup(created.ID())
 }
 
-// appendFirstEdit adds a key and an edit to the beginning of a private document, and returns the new head too.
-func appendFirstEdit(key ed25519.PrivateKey, wall uint64, blocks []block.Block, head crdt.Head, edit func(*crdt.Tx, []commit.ID) error) ([]block.Block, crdt.Head, error) {
-	id, _ := commit.IDOf(blocks[0].Cid()) // Apply refuses any other block
-	core := crdt.New(id, commit.AuthorOf(key), nil)
-	if _, err := core.Apply(blocks, []crdt.Head{head}); err != nil {
-		return nil, head, err
-	}
-	rekey, head, err := core.Rekey(key, wall)
+// newDraft returns a sealed document in memory with some content.
+func newDraft(key ed25519.PrivateKey, fill func(*crdt.Tx, []commit.ID) error) (*crdt.Doc, error) {
+	first, head, err := crdt.Create(key, crdt.Genesis{})
 	if err != nil {
-		return nil, head, err
+		return nil, err
 	}
-	if err := core.Transact(func(tx *crdt.Tx) error { return edit(tx, []commit.ID{head.ID}) }); err != nil {
-		return nil, head, err
+	draft := crdt.New(head.ID, commit.AuthorOf(key), nil)
+	if _, err := draft.Apply([]block.Block{first}, []crdt.Head{head}); err != nil {
+		return nil, err
+	}
+	if err := draft.Transact(func(tx *crdt.Tx) error { return fill(tx, []commit.ID{head.ID}) }); err != nil {
+		return nil, err
 	}
 
-	// A large edit spans several commits.
-	blocks = append(blocks, rekey)
-	for {
-		b, sealed, err := core.Seal(key, wall)
-		if err != nil || b.Size() == 0 {
-			return blocks, head, err
+	for { // a large edit spans several commits
+		if b, _, err := draft.Seal(key, 0); err != nil || b.Size() == 0 {
+			return draft, err
 		}
-		blocks, head = append(blocks, b), sealed
 	}
 }

@@ -47,7 +47,7 @@ func readingLines(folder, head, name string) map[string]string {
 		"doc cat": "notes /file", "doc attachments": "notes", "doc watch": "notes", "doc changes": "notes",
 		"doc keeper ls": "notes", "workspace keeper ls": "acme", "workspace members": "acme", "workspace status": "acme", "workspace watch": "acme",
 		"workspace trash": "acme", "workspace title": "acme", "workspace former": "acme", "workspace creator": "acme plan",
-		"workspace export": "acme files", "workspace ownership": "acme", "workspace twins": "acme",
+		"workspace export": "acme files", "workspace ownership": "acme", "workspace twins": "acme", "workspace delivery": "acme",
 	}
 }
 
