@@ -58,11 +58,11 @@ func (s mountSource) Stat(ctx context.Context, path unixfs.Path) (unixfs.Link, e
 }
 
 func (s mountSource) ReadLink(ctx context.Context, path unixfs.Path) (string, error) {
-	return adapterAPI{s.Node}.ReadLink(ctx, path)
+	return adapterAPI(s).ReadLink(ctx, path)
 }
 
 func (s mountSource) Read(ctx context.Context, path unixfs.Path, offset, length int64) (io.ReadCloser, error) {
-	f, err := adapterAPI{s.Node}.OpenAsCache(ctx, path)
+	f, err := adapterAPI(s).OpenAsCache(ctx, path)
 	if err != nil {
 		return nil, err
 	}
@@ -88,12 +88,12 @@ func (s mountSource) Newest(ctx context.Context, name string) (cid.Cid, error) {
 
 func (s mountSource) Follow(ctx context.Context, ref string) iter.Seq2[cid.Cid, error] {
 	return func(yield func(cid.Cid, error) bool) {
-		adapterAPI{s.Node}.FollowUnheld(ctx, ref)(func(v Version, err error) bool { return yield(v.Cid, err) })
+		adapterAPI(s).FollowUnheld(ctx, ref)(func(v Version, err error) bool { return yield(v.Cid, err) })
 	}
 }
 
 func (s mountSource) Hold(ctx context.Context, root cid.Cid) {
-	defer adapterAPI{s.Node}.HoldAsCache(root)()
+	defer adapterAPI(s).HoldAsCache(root)()
 	<-ctx.Done()
 }
 
