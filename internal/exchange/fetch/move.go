@@ -287,6 +287,8 @@ func (r *Request) mayGoTo(o offer, p position) bool {
 		return true
 	case r.InSlices:
 		return o.from.hasRoom(o.byCID, 1)
+	case !to.isProven() && r.isCancelled() && from.arriving.size > 0 && len(o.from.requests) > 0:
+		return false // the block may be next on a slow line, and the newcomer's first will show whether a copy pays
 	case !to.isProven():
 		// A newcomer's speed is a guess. One that has kept silent must not hand a want back and forth with others.
 		// Outside the swarm a wrong guess costs a block, which is worth it only for a download's first.
