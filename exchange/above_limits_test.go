@@ -17,7 +17,6 @@ import (
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/exchange/frame"
-	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/unixfs/codec"
 	"github.com/p2pnode/p2pnode/unixfs/build"
@@ -131,7 +130,6 @@ func linking(cids []cid.Cid) []byte {
 }
 
 func TestMoreQuestionsThanAreQueuedGetAnswers(t *testing.T) {
-	testbed.SlowUnderRace(t)
 	inWorld(t, 20*time.Millisecond, func(w *world) {
 		store, h := blockstore.NewMem(), w.host(100*mbit, 100*mbit)
 		root := file(t, store, 1, 1500*2000, 2000)
@@ -163,7 +161,6 @@ func TestMoreQuestionsThanAreQueuedGetAnswers(t *testing.T) {
 }
 
 func TestMoreChangedLeavesThanArePatchedAtOnce(t *testing.T) {
-	testbed.SlowUnderRace(t)
 	inWorld(t, 20*time.Millisecond, func(w *world) {
 		const leafSize, leaves = 16 << 10, 600
 		old, profile := randomBytes(1, leaves*leafSize), build.V1_2025

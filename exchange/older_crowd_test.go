@@ -11,7 +11,6 @@ import (
 
 	"github.com/p2pnode/p2pnode/blockstore"
 	"github.com/p2pnode/p2pnode/exchange"
-	"github.com/p2pnode/p2pnode/internal/testbed"
 )
 
 // updateCrowd has n receivers update a file at once. It returns the bytes that the sender has sent, and the time.
@@ -50,7 +49,6 @@ func updateCrowd(t *testing.T, n int, trustsAll bool) (sent int64, took time.Dur
 }
 
 func TestCrowdSharesAnUpdate(t *testing.T) {
-	testbed.SlowUnderRace(t)
 	one, alone := updateCrowd(t, 1, false)
 	for _, trustsAll := range []bool{true, false} {
 		eight, took := updateCrowd(t, 8, trustsAll)

@@ -203,7 +203,7 @@ func TestTwoSlowSendersRepeatLittle(t *testing.T) {
 		l.start(exchange.Options{})
 		l.dial(l.sender(64_000))
 		l.dial(l.sender(64_000))
-		l.get(root, 95*time.Second, 1.25)
+		l.get(root, 95*time.Second, 1.2)
 	})
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
-	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -257,7 +256,6 @@ func TestATwinOfTwoTwinsCountsOnce(t *testing.T) {
 
 // Members edit the twins and merge them while they are apart, in random order. Each word must end up in the page once.
 func TestTwinsMergeOnceInRandomHistories(t *testing.T) {
-	testbed.SlowUnderRace(t)
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inFirm(t, commit.Write, func(t *testing.T, o *firm) { mergeAtRandom(t, o, rand.New(rand.NewPCG(seed, 0))) })

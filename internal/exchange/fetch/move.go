@@ -287,9 +287,13 @@ func (r *Request) mayGoTo(o offer, p position) bool {
 		return true
 	case r.InSlices:
 		return o.from.hasRoom(o.byCID, 1)
-	case !to.isProven() && r.isCancelled() && from.arriving.size > 0 && len(o.from.requests) > 0:
-		return false // the block may be next on a slow line, and the newcomer's first will show whether a copy pays
 	case !to.isProven():
+		// While the source is sending, its answer to a cancel may only be stuck behind that data, and the block would
+		// come twice. So a newcomer that already has a request must first show its speed with that one.
+		if r.isCancelled() && from.arriving.size > 0 && len(o.from.requests) > 0 {
+			return false
+		}
+
 		// A newcomer's speed is a guess. One that has kept silent must not hand a want back and forth with others.
 		// Outside the swarm a wrong guess costs a block, which is worth it only for a download's first.
 		isBetterGuess := !from.isProven() && from.arriving.size == 0 && to.silence.wasted < hesitateTime &&
