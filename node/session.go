@@ -54,6 +54,8 @@ type writeOnly interface {
 type dagFetch struct {
 	root    cid.Cid
 	options exchange.FetchOptions
+	claimed atomic.Bool   // a caller is telling the exchange
+	begun   chan struct{} // closed when it has
 }
 
 var (
@@ -202,7 +204,7 @@ func (s *Session) FetchDAG(root cid.Cid, o exchange.FetchOptions) {
 	o.Stops = slices.Clone(o.Stops)
 	s.begins(root)
 	s.hasDAG.Store(true)
-	s.dag.Store(&dagFetch{root, o})
+	s.dag.Store(&dagFetch{root: root, options: o, begun: make(chan struct{})})
 }
 
 // Hold protects the present and future blocks below root from garbage collection and eviction until release is
@@ -227,10 +229,21 @@ func (s *Session) Stream(root cid.Cid, whole bool) {
 	s.FetchDAG(root, exchange.FetchOptions{Sequential: whole, OnDemand: !whole})
 }
 
-// fetchDAG starts the fetch that FetchDAG has announced.
+// fetchDAG starts the fetch that FetchDAG has announced. Concurrent callers wait for the first: a leaf that is wanted
+// before the exchange knows its DAG goes by CID, and so comes whole and cannot resume.
 func (s *Session) fetchDAG(ctx context.Context) {
-	if d := s.dag.Swap(nil); d != nil {
+	d := s.dag.Load()
+	if d == nil {
+		return
+	}
+
+	if !d.claimed.Swap(true) {
 		s.network.FetchDAG(ctx, d.root, d.options)
+		close(d.begun)
+	}
+	select {
+	case <-d.begun:
+	case <-ctx.Done():
 	}
 }
 
