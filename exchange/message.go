@@ -84,7 +84,7 @@ func (m *message) readBody(ctx context.Context, length int, take func(context.Co
 			return err
 		}
 		if length > smallMax {
-			m.pay(have, ctx.Done(), func() { m.receiving(ctx, 0, have, length) })
+			m.admit(ctx, have, length)
 		}
 
 		stepped, steppedAt = have, time.Now()
@@ -95,9 +95,13 @@ func (m *message) readBody(ctx context.Context, length int, take func(context.Co
 		return err
 	}
 
-	// Pay for the last piece of a large message, or for all of a small one, which only now is known to hold blocks.
+	if length > smallMax {
+		m.admit(ctx, length, length)
+	}
+
+	// A small message is paid for last, since only now is it known to hold blocks.
 	blocks, err := take(ctx, buf)
-	if blocks || length > smallMax {
+	if blocks {
 		m.pay(length, ctx.Done(), func() { m.receiving(ctx, 0, length, length) })
 	}
 	return err
@@ -120,14 +124,26 @@ func (m *message) release() {
 	m.data, m.buffer = nil, nil
 }
 
-// pay waits until the download limit admits the first have bytes, and calls waiting now and then. That time counts
-// against neither the peer's deadline nor its idle timeout.
-func (m *message) pay(have int, done <-chan struct{}, waiting func()) {
-	if x := m.x; x.down.get() > 0 && !x.isNear(m.stream.Conn()) {
-		m.begun = m.begun.Add(x.down.pass(have-m.paid, done, waiting))
+// admit pays for the first have bytes of a large message, and reports each piece as it passes. Streams take turns, so
+// they would otherwise all report at once. In between, the engine would take the limit for unused and request ever more.
+func (m *message) admit(ctx context.Context, have, length int) {
+	for m.paid < have && m.isLimited() {
+		m.pay(min(have, m.paid+paceSize), ctx.Done(), func() { m.receiving(ctx, 0, have, length) })
+		m.tell(ctx, m.paid, length)
 	}
 	m.paid = have
 }
+
+// pay waits until the download limit admits the first have bytes, and calls waiting now and then. That time counts
+// against neither the peer's deadline nor its idle timeout.
+func (m *message) pay(have int, done <-chan struct{}, waiting func()) {
+	if m.isLimited() {
+		m.begun = m.begun.Add(m.x.down.pass(have-m.paid, done, waiting))
+	}
+	m.paid = have
+}
+
+func (m *message) isLimited() bool { return m.x.down.get() > 0 && !m.x.isNear(m.stream.Conn()) }
 
 // timeLeft returns how long the next piece may take, after have bytes have arrived in elapsed. A large message gets more
 // time, but must keep a minimum rate.
