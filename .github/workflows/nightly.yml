@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        name: [habits, windows, arm]
+        name: [tests, habits, windows, arm]
     runs-on: ubuntu-latest
     container:
       image: golang:1.27-bookworm

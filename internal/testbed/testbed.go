@@ -1,4 +1,4 @@
-// Package testbed separates quick tests from long ones. Its subpackages serve the tests of several packages.
+// Package testbed separates quick tests from long and nightly ones. Its subpackages serve the tests of several packages.
 package testbed
 
 import (
@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// longVariable turns on the long tests, as CI does. It is no flag, because go test ./... fails in every package
-// that does not define a flag.
+// longVariable turns on the long tests, as CI does, and with the value "nightly" the nightly ones too. It is no flag,
+// because go test ./... fails in every package that does not define a flag.
 const longVariable = "P2PNODE_LONG"
 
 // Skipped explains a skipped test.
@@ -22,15 +22,28 @@ func IsLong() bool {
 	return value != "" && value != "0"
 }
 
-// IsWanted reports whether long tests run: they are on, or -run has selected tests, as a failure's replay command does.
-// Flags must have been parsed.
-func IsWanted() bool { return IsLong() || flag.Lookup("test.run").Value.String() != "" }
+// IsNightly reports whether the nightly tests are on.
+func IsNightly() bool { return os.Getenv(longVariable) == "nightly" }
+
+// IsWanted reports whether long tests run: they are on, or selected. Flags must have been parsed.
+func IsWanted() bool { return IsLong() || isSelected() }
+
+// isSelected reports whether -run has selected tests, as a failure's replay command does.
+func isSelected() bool { return flag.Lookup("test.run").Value.String() != "" }
 
 // Long skips t unless long tests are wanted.
 func Long(t testing.TB) {
 	t.Helper()
 	if !IsWanted() {
 		t.Skip(Skipped)
+	}
+}
+
+// Nightly skips t unless the nightly tests are on, or it is selected. It marks a test that is too slow for every change.
+func Nightly(t testing.TB) {
+	t.Helper()
+	if !IsNightly() && !isSelected() {
+		t.Skip("a nightly test; set " + longVariable + "=nightly to run it")
 	}
 }
 
@@ -55,4 +68,12 @@ func Size[T any](quick, long T) T {
 		return long
 	}
 	return quick
+}
+
+// NightlySize returns nightly if the nightly tests are on, and otherwise usual.
+func NightlySize[T any](usual, nightly T) T {
+	if IsNightly() {
+		return nightly
+	}
+	return usual
 }

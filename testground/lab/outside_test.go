@@ -31,7 +31,7 @@ func TestGuide(t *testing.T) {
 
 // TestOutside runs the examples in a module of their own.
 func TestOutside(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	dir := t.TempDir()
 	root, err := filepath.Abs("../..")
 	must.Succeed(t, err, os.CopyFS(dir, os.DirFS("examples")))

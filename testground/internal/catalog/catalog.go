@@ -37,7 +37,7 @@ func command(words string, more ...string) step {
 	return step{args: slices.DeleteFunc(args, func(arg string) bool { return arg == "" })}
 }
 
-// goTest is go test with the campaigns and the long tests on. Words may begin with -C and a folder.
+// goTest is go test with the campaigns and all tests on. Words may begin with -C and a folder.
 func goTest(words string, more ...string) step {
 	s := command("go test "+words, more...)
 	at := 2
@@ -45,7 +45,7 @@ func goTest(words string, more ...string) step {
 		at += 2
 	}
 	s.args = slices.Insert(s.args, at, "-tags=campaign", "-count=1")
-	return s.with(longTests)
+	return s.with(allTests)
 }
 
 // testground is a command of the simulator.
@@ -54,7 +54,7 @@ func testground(words string, more ...string) step {
 }
 
 const (
-	longTests  = "P2PNODE_LONG=1"
+	allTests   = "P2PNODE_LONG=nightly"
 	quickTests = "P2PNODE_LONG=0"
 )
 

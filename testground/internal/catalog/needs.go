@@ -37,6 +37,11 @@ func programs(names ...string) (needs []need) {
 	return needs
 }
 
+// disks needs what it takes to make and mount small file systems.
+func disks() []need {
+	return []need{root(), program("mkfs.ext4", "e2fsprogs"), program("mkfs.xfs", "xfsprogs"), program("mount", "mount")}
+}
+
 func variable(name string) need {
 	return need{name: "$" + name, isMet: func() bool { return os.Getenv(name) != "" }}
 }

@@ -103,7 +103,7 @@ func (s settings) raceTest(words string, packages ...string) step {
 	for _, arithmetic := range []string{"edwards25519", "nistec", "mlkem"} {
 		flags += " -gcflags=crypto/internal/fips140/" + arithmetic + "/...=-race=false"
 	}
-	return goTest(flags+" "+words, packages...).with("CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0", pick(s, quickTests, longTests))
+	return goTest(flags+" "+words, packages...).with("CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0", pick(s, quickTests, allTests))
 }
 
 // isConcurrent reports whether p belongs to the product, and starts goroutines or is called by many.

@@ -20,6 +20,10 @@ func table(s settings) []campaign {
 func ofCode(s settings) []campaign {
 	inMemory := "TMPDIR=" + s.memory
 	return []campaign{{
+		name: "tests", nightly: true, doc: "all tests, with those that are too slow for every change",
+		needs: append(disks(), programs("chromium", "curl", "git", "rsync", "sqlite3", "logrotate")...),
+		steps: []step{goTest("-timeout 1h", pick(s, "./testground/internal/machine", "./..."))},
+	}, {
 		name: "race", nightly: true, doc: "the race detector; short: on the quick tests of concurrent packages",
 		needs: []need{program("cc", "build-essential")},
 		find:  s.raceSteps,
@@ -39,7 +43,7 @@ func ofCode(s settings) []campaign {
 func ofStorage(s settings) []campaign {
 	return []campaign{{
 		name: "durability", nightly: true, doc: "kill -9, power loss, flipped bits and full disks",
-		needs: []need{root(), program("mkfs.ext4", "e2fsprogs"), program("mkfs.xfs", "xfsprogs"), program("mount", "mount")},
+		needs: disks(),
 		steps: []step{
 			goTest(campaigns+"durability -timeout 1h", pick(s, "-durability.cycles=2", "-durability.full")),
 			goTest("./blockstore/disk -timeout 30m -run ^(TestPowerLoss|TestKill|TestBitFlips)$", s.size("-times", 1, 40)),
@@ -148,7 +152,7 @@ func ofNetworks(s settings) []campaign {
 		steps: []step{testground("soak -det -minutes 60 -jobs 2", s.seed("-seed"), s.ifShort("-runs=1"))},
 	}, {
 		name: "broken", nightly: true, doc: "builds with a seeded mistake each, which a simulation must find",
-		steps: []step{testground("broken", s.ifShort("-only=contacts-unused")).with(longTests)},
+		steps: []step{testground("broken", s.ifShort("-only=contacts-unused")).with(allTests)},
 	}, {
 		name: "exact", nightly: true, doc: "the simulator's determinism",
 		steps: []step{

@@ -51,12 +51,12 @@ func play(t *testing.T, s machine.Scenario, seed uint64, peers int, params map[s
 	return results
 }
 
-// TestScenarios plays each, in the long tests with its defaults.
+// TestScenarios plays each, nightly with its defaults.
 func TestScenarios(t *testing.T) {
 	for _, s := range machine.Scenarios() {
 		t.Run(s.Name, func(t *testing.T) {
-			for seed := range testbed.Size[uint64](1, 3) {
-				play(t, s, seed, testbed.Size(smallPeers, s.Peers), testbed.Size(small[s.Name], nil))
+			for seed := range testbed.NightlySize[uint64](1, 3) {
+				play(t, s, seed, testbed.NightlySize(smallPeers, s.Peers), testbed.NightlySize(small[s.Name], nil))
 			}
 		})
 	}
@@ -64,7 +64,7 @@ func TestScenarios(t *testing.T) {
 
 // TestVariants plays stories that parameters tell.
 func TestVariants(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	for _, c := range []struct {
 		name   string
 		params map[string]string
@@ -89,7 +89,7 @@ func TestVariants(t *testing.T) {
 // TestSameSeed: a run follows from its seed.
 func TestSameSeed(t *testing.T) {
 	seen := make(map[string]uint64)
-	for seed := range testbed.Size[uint64](3, 100) {
+	for seed := range testbed.NightlySize[uint64](3, 100) {
 		for _, s := range machine.Scenarios() {
 			again := play(t, s, seed, smallPeers, small[s.Name])
 			for i, a := range play(t, s, seed, smallPeers, small[s.Name]) {
@@ -107,7 +107,7 @@ func TestSameSeed(t *testing.T) {
 
 // TestThousands: ten thousand peers, of which some hundreds fetch, cost less than a minute.
 func TestThousands(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	const active = 300
 	began := time.Now()
 	both := play(t, find(t, "flash-crowd"), 1, 10_000, map[string]string{"active": "300", "size": "2097152"})

@@ -8,7 +8,7 @@ import (
 
 // TestHarmless: the goals of attacks are reached where nobody attacks.
 func TestHarmless(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	for name, values := range map[string]map[string]string{
 		"censor":    {"attackers": "0"},
 		"crowd-out": {"attackers": "0"},
@@ -23,7 +23,7 @@ func TestHarmless(t *testing.T) {
 
 // TestStrict: what a goal demands is demanded.
 func TestStrict(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	if _, err := play(t, "mute-mesh", 12, map[string]string{"ratio": "0", "uplink": "20kbit", "strict": "true"}); err == nil {
 		t.Error("messages take seconds, and all is well")
 	}
@@ -31,7 +31,7 @@ func TestStrict(t *testing.T) {
 
 // TestGarbage: all kinds can be sent.
 func TestGarbage(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	for _, kind := range []string{"block", "bitswap", "swarm", "part", "slice", "pull", "gossip", "commit"} {
 		r, err := play(t, "garbage", 4, map[string]string{"kind": kind, "minutes": "1"})
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 
 // TestClients runs every scenario that other software can run with each of them.
 func TestClients(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	ran := 0
 	for _, s := range scenario.All() {
 		for _, client := range s.Clients {
@@ -54,7 +54,7 @@ func TestClients(t *testing.T) {
 // TestConns: with conns peers keep fewer connections, whatever they are, and nothing is
 // left of the connection manager that would have kept more.
 func TestConns(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	for _, client := range []string{"p2pnode", "gossipsub"} {
 		sum := func(conns string) (sum int) {
 			s, err := scenario.Find("gossip")

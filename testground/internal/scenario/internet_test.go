@@ -8,7 +8,7 @@ import (
 
 // A few trials each, so the bounds are wider than the goals of the campaign "internet". Waiting for one dead server exceeds them.
 func TestInternet(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	for use, medians := range map[string]map[string]float64{
 		"ticket":   {"first_byte_s": 10},
 		"provider": {"first_byte_s": 10},

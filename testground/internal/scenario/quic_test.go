@@ -12,7 +12,7 @@ import (
 
 // TestQUIC runs scenarios with few peers that talk real QUIC, some over bad lines.
 func TestQUIC(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	for _, c := range []struct {
 		name   string
 		peers  int
@@ -61,7 +61,7 @@ func over(t *testing.T, medium sim.Medium, name string, peers int, values map[st
 // TestAgreement: where lines are good and not full, the model of connections and the
 // real thing say the same.
 func TestAgreement(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	values := map[string]string{"degree": "6", "messages": "10"}
 	a := over(t, sim.Mem, "gossip", 16, values).Summarize("delivery_time_s")
 	b := over(t, sim.QUIC, "gossip", 16, values).Summarize("delivery_time_s")

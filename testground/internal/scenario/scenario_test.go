@@ -45,7 +45,7 @@ func TestSmall(t *testing.T) {
 
 // TestVariants runs scenarios with parameters that change what happens in them.
 func TestVariants(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	for _, v := range []struct {
 		scenario string
 		peers    int
@@ -186,7 +186,7 @@ func TestRemedyForLoss(t *testing.T) {
 
 // Boxo stays with the first peer that has offered a block, so our readers must soon have leaves to offer too.
 func TestBoxoInACrowdUsesOurReaders(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	values := map[string]string{"other": "boxo-pin", "way": "pin", "rtt": "50ms", "uplink": "10mbit", "downlink": "100mbit", "chunk": "262144"}
 
 	// Boxo chooses its peers at random, and about every second run meets the bound. So the best of ten counts.

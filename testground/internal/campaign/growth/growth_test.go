@@ -207,7 +207,7 @@ func grow(t *testing.T, rows []row, kinds ...string) {
 }
 
 func TestGrowth(t *testing.T) {
-	testbed.Long(t)
+	testbed.Nightly(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // no goroutine runs beside awaitIdle
 	if runtime.GOOS == "linux" && volume.CheckSpace("/dev/shm", 2<<30) == nil {
 		t.Setenv("TMPDIR", "/dev/shm") // syncs are not counted, and would take most of the time
