@@ -6,6 +6,7 @@ const readSize = 1 << 22; // bytes that a fingerprint reads at once
 const pieceSizeMax = 1 << 24; // bytes; a crash of the receiver loses at most one piece
 const silenceMax = 30e3; // milliseconds without progress, after which a request is repeated
 const pauseMax = 5e3; // milliseconds between two attempts
+const failuresDoubt = 16; // in a row, or about a minute, after which the link may have ended: no receiver is left to say so
 const failuresMax = 720; // in a row: about the hour for which the receiver keeps a part
 
 const at = (id) => document.getElementById(id);
@@ -156,6 +157,9 @@ function addRow({ path, state, error }) {
 function summary() {
   const sent = inState("sent").length;
   const count = `${sent} of ${jobs.length} sent.`;
+  if (inState("sending").some((job) => job.isCut && job.failures >= failuresDoubt)) {
+    return `${count} Waiting for the receiver… If you are online, the link may have ended: ask for a new one.`;
+  }
   if (inState("sending").some((job) => job.isCut)) return `${count} Waiting for the receiver…`;
   if (inState("sending").length) return `${count} Keep this page open.`;
   if (sent < jobs.length) return `Only ${count} ${inState("failed")[0]?.error ?? ""}`;

@@ -2,6 +2,7 @@ package site
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"path"
@@ -97,7 +98,7 @@ func (folder listing) pages() (pages [][]unixfs.Link) {
 
 // addEntries shows one page of a folder, and the folder's approximate size.
 func (p *page) addEntries(ctx context.Context, c Content, dir trail, number string) error {
-	p.Size = humanize.Bytes(dir.end().Tsize)
+	p.Size = folderSize(dir.end())
 	folder, err := c.list(ctx, dir)
 	if err != nil || len(folder.entries) == 0 {
 		return err
@@ -196,7 +197,15 @@ func (p *page) fileRow(folder listing, file unixfs.Link, size uint64) row {
 }
 
 func (p *page) folderRow(folder listing, sub unixfs.Link) row {
-	return row{Name: displayName(sub.Name) + "/", Size: humanize.Bytes(sub.Tsize), URL: p.address("d", folder.namesOf(sub))}
+	return row{Name: displayName(sub.Name) + "/", Size: folderSize(sub), URL: p.address("d", folder.namesOf(sub))}
+}
+
+// folderSize returns the approximate size of a folder, which counts its own block too.
+func folderSize(folder unixfs.Link) string {
+	if folder.Tsize > 0 && folder.Tsize < sha256.Size { // it has no room for a link
+		return "empty"
+	}
+	return humanize.Bytes(folder.Tsize)
 }
 
 func (p *page) symlinkRow(ctx context.Context, folder listing, name string) (row, error) {

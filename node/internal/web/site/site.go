@@ -153,7 +153,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 
 	var parts [5]string
 	copy(parts[:], strings.SplitN(r.URL.Path, "/", len(parts)))
-	key, route, path := strings.ToLower(parts[2]), parts[3], parts[4] // older QR codes have capitals
+	key, route, path := strings.ToLower(parts[2]), parts[3], strings.TrimSuffix(parts[4], "/") // older QR codes have capitals
 	link, err := h.Find(key)
 	if err != nil || !strings.EqualFold(parts[1], "s") {
 		return cmp.Or[error](err, ErrGone)

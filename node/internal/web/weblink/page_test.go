@@ -57,6 +57,26 @@ func TestPagesHaveEachEntryOnceAndInOrder(t *testing.T) {
 	})
 }
 
+func TestFolderOpensWithAFinalSlash(t *testing.T) {
+	inWorld(t, func(w *world) {
+		m := w.machine(node.Options{})
+		link := m.link(m, m.share(node.ShareOptions{}, files{"sub/note.txt": "content"}))
+		if got := m.all(link+"d/sub/", `<li><a[^>]*><bdi>([^<]*)`); !slices.Equal(got, []string{"note.txt"}) {
+			w.Errorf("the page lists %q, want note.txt", got)
+		}
+	})
+}
+
+func TestEmptyFolderHasNoSize(t *testing.T) {
+	inWorld(t, func(w *world) {
+		m := w.machine(node.Options{})
+		link := m.link(m, m.share(node.ShareOptions{}, files{"note.txt": "content", "nothing/": ""}))
+		if got := m.all(link, `nothing/</bdi></a> <span class="note">([^<]*)`); !slices.Equal(got, []string{"empty"}) {
+			w.Errorf("the folder's size is %q, want empty", got)
+		}
+	})
+}
+
 func TestNoTileIsBroken(t *testing.T) {
 	bothWays(t, func(w *world, sender, server *machine) {
 		album := files{"a.jpg": "no photo", "b.HEIC": "ftypheic", "c.webp": "RIFF", "._a.jpg": "attributes"}

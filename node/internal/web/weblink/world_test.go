@@ -79,7 +79,7 @@ func (m *machine) hostFor(senders ...peer.ID) *machine {
 	return m
 }
 
-// files are contents by path. The path "" is a single file, and "-> TARGET" is a symlink.
+// files are contents by path. The path "" is a single file, one with a final slash a folder, and "-> TARGET" is a symlink.
 type files map[string]string
 
 func (m *machine) share(o node.ShareOptions, content files) (ticket string) {
@@ -87,6 +87,8 @@ func (m *machine) share(o node.ShareOptions, content files) (ticket string) {
 	for path, data := range content {
 		if target, symlink := strings.CutPrefix(data, "-> "); symlink {
 			must.Get(a.Symlink(m.w.Context(), path, target, time.Time{}))
+		} else if folder, isFolder := strings.CutSuffix(path, "/"); isFolder {
+			must.Do(a.Dir(folder, 0, m.modified))
 		} else {
 			must.Get(a.File(m.w.Context(), path, strings.NewReader(data), 0, m.modified))
 		}
