@@ -5,7 +5,7 @@ import { CID } from "multiformats/cid";
 import { sha256 } from "multiformats/hashes/sha2";
 import { reader, writer } from "protons-runtime";
 
-import { Unreachable } from "./sender.js";
+import { Unreachable } from "./outage.js";
 
 const protocol = "/ipfs/bitswap/1.2.0";
 const identityHash = 0x00;
@@ -13,8 +13,7 @@ const messageSizeMax = 4 << 20; // bytes, by the specification
 const streamsMax = 256; // a sender may open one for each message
 // A connection that brings no byte for so many milliseconds is replaced. A busy sender lets a peer wait for half of that.
 const silenceMax = 30_000;
-// A sender that was reached before is dialled again so many times, with a pause in milliseconds.
-const [redialsMax, redialPause] = [5, 1_000];
+const silenceCheck = 1_000;
 // So many of the latest blocks are remembered. After an outage one may come twice, which is no corruption.
 const receivedMax = 4096;
 
@@ -27,7 +26,6 @@ export class Blocks {
   #received = new Set(); // by keyOf, the oldest first
   #running = false; // #run has not returned
   #session; // the connection in use, its stream for wants, and functions to note its bytes and to end it
-  #redialsLeft = 0;
 
   constructor(sender) {
     this.#sender = sender;
@@ -59,14 +57,12 @@ export class Blocks {
   async #run() {
     this.#running = true;
     while (this.#wants.size > 0) {
-      const error = await this.#converse().catch((error) => error);
-      if (error instanceof Unreachable && this.#redialsLeft > 0) {
-        this.#redialsLeft--;
-        await new Promise((resume) => setTimeout(resume, redialPause));
-        continue;
+      try {
+        await this.#converse().catch((error) => this.#wants.size > 0 && this.#sender.outage.endure(error));
+      } catch (error) {
+        for (const want of this.#wants.values()) want.reject(error);
+        this.#wants.clear();
       }
-      for (const want of this.#wants.values()) want.reject(error);
-      this.#wants.clear();
     }
     this.#running = false;
   }
@@ -82,7 +78,7 @@ export class Blocks {
     const watch = setInterval(() => {
       if (this.#wants.size === 0) hear();
       if (Date.now() - heard > silenceMax) end(lost());
-    }, redialPause);
+    }, silenceCheck);
 
     try {
       this.#session = { connection, stream, hear, end };
@@ -126,7 +122,7 @@ export class Blocks {
       this.#wants.delete(key);
       this.#received.add(key);
       if (this.#received.size > receivedMax) this.#received.delete(this.#received.values().next().value);
-      this.#redialsLeft = redialsMax;
+      this.#sender.outage.end();
     }
 
     if (lacking.some((cid) => this.#wants.has(keyOf(cid.multihash)))) {

@@ -7,6 +7,7 @@ import * as raw from "multiformats/codecs/raw";
 
 const blocksAhead = 16; // for each level of a DAG
 const depthMax = 256; // of files and folders together; the sender chooses it
+const linksMax = 500_000; // of a folder with its shards, which are all held to sort them
 
 const kinds = { raw: "file", file: "file", directory: "folder", "hamt-sharded-directory": "folder" };
 
@@ -28,11 +29,11 @@ export async function load(blocks, cid, name, depth = 0) {
   return { name, depth, kind, size, modified, data: node.data, links, slotDigits };
 }
 
-// children yields the entries that an entry links to, in order.
-async function* children(blocks, parent) {
+// children yields the entries that some links of a parent lead to, in order.
+async function* children(blocks, parent, links) {
   const pending = [];
-  for (const link of parent.links) {
-    const child = load(blocks, link.Hash, (link.Name ?? "").slice(parent.slotDigits), parent.depth + 1);
+  for (const link of links) {
+    const child = load(blocks, link.Hash, link.Name ?? "", parent.depth + 1);
     child.catch(() => {}); // the reader gets the error when it comes to this child
     pending.push(child);
     if (pending.length === blocksAhead) yield pending.shift();
@@ -40,12 +41,30 @@ async function* children(blocks, parent) {
   while (pending.length > 0) yield pending.shift();
 }
 
-// entries yields the entries of a folder.
+// entries yields the entries of a folder by name. A sharded folder has them in the order of their hashes, so even the
+// first entry needs all shards.
 export async function* entries(blocks, folder) {
-  for await (const child of children(blocks, folder)) {
-    if (folder.slotDigits > 0 && child.name === "") yield* entries(blocks, child);
-    else yield child;
+  const named = [];
+  let count = 0;
+
+  async function collect(node) {
+    count += node.links.length;
+    if (count > linksMax) throw new Error("This folder has too many entries for this page. Use p2pnode get.");
+
+    const shards = [];
+    for (const { Hash, Name = "" } of node.links) {
+      if (node.slotDigits > 0 && Name.length <= node.slotDigits) shards.push({ Hash });
+      else named.push({ Hash, Name: Name.slice(node.slotDigits) });
+    }
+    for await (const shard of children(blocks, node, shards)) {
+      if (shard.kind !== "folder") throw new Error("The content is not a valid folder.");
+      await collect(shard);
+    }
   }
+
+  await collect(folder);
+  const { compare } = new Intl.Collator(undefined, { numeric: true });
+  yield* children(blocks, folder, named.sort((a, b) => compare(a.Name, b.Name)));
 }
 
 // content yields the bytes of a file, exactly as many as its size says.
@@ -55,7 +74,7 @@ export async function* content(blocks, file) {
 
   let left = file.size - (file.data?.length ?? 0);
   if (file.data?.length) yield file.data;
-  for await (const part of children(blocks, file)) {
+  for await (const part of children(blocks, file, file.links)) {
     left -= part.size;
     if (left < 0) throw malformed;
     yield* content(blocks, part);

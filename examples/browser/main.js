@@ -3,11 +3,14 @@
 
 import { Blocks } from "./blocks.js";
 import { entries, load } from "./files.js";
+import { Outage } from "./outage.js";
 import { save } from "./save.js";
 import { Sender } from "./sender.js";
 import { parseTicket } from "./ticket.js";
 
 const rowsAtOnce = 200;
+
+const visited = new Map(); // paths from the root, by the state of their entries in the browser's history
 
 const element = (id) => document.getElementById(id);
 
@@ -24,12 +27,32 @@ function formatSize(bytes) {
 
 async function open(text) {
   const ticket = parseTicket(text);
+  element("paste").hidden = true;
   element("name").textContent = ticket.name;
   tell("Connecting to the sender…");
 
-  const sender = await Sender.open(ticket);
+  const sender = await Sender.open(ticket, new Outage(showOutage));
   const blocks = await Blocks.open(sender);
-  await show(blocks, [await load(blocks, await sender.root(), ticket.name)]);
+  const root = [await load(blocks, await sender.root(), ticket.name)];
+  tell("");
+
+  // An entry of the browser's history from before a reload has no path here.
+  addEventListener("popstate", ({ state }) => show(blocks, visited.get(state) ?? root).catch(fail));
+  await show(blocks, root);
+}
+
+function showOutage(cause) {
+  const text = cause ? `${cause.message} Keep this page open: it goes on when the sender is back.` : "";
+  if (element("waiting").textContent !== text) element("waiting").textContent = text; // or a screen reader repeats it
+}
+
+// visit shows a folder, and lets the browser's Back button return to the present one.
+function visit(blocks, path) {
+  const state = crypto.randomUUID();
+  visited.set(state, path);
+  history.pushState(state, "");
+  tell("");
+  show(blocks, path).catch(fail);
 }
 
 // show displays the last entry of a path from the root.
@@ -39,9 +62,8 @@ async function show(blocks, path) {
   element("save").textContent = `${entry.kind === "folder" ? "Save as zip" : "Save"} (${formatSize(entry.size)})`;
   element("save").onclick = () => download(blocks, entry);
   element("up").hidden = path.length === 1;
-  element("up").onclick = () => show(blocks, path.slice(0, -1)).catch(fail);
+  element("up").onclick = () => visit(blocks, path.slice(0, -1));
   element("content").hidden = false;
-  tell("");
 
   // Each folder gets a new list, so rows that arrive late for the last one stay out of sight.
   const list = element("list").cloneNode();
@@ -67,7 +89,7 @@ function rowOf(blocks, path, entry) {
   row.querySelector("bdi").textContent = entry.kind === "folder" ? entry.name + "/" : entry.name;
   row.querySelector("span").textContent = entry.kind === "other" ? "not a file" : formatSize(entry.size);
   button.disabled = entry.kind === "other";
-  button.onclick = () => (entry.kind === "folder" ? show(blocks, [...path, entry]).catch(fail) : download(blocks, entry));
+  button.onclick = () => (entry.kind === "folder" ? visit(blocks, [...path, entry]) : download(blocks, entry));
   return row;
 }
 
@@ -101,4 +123,3 @@ element("paste").onsubmit = (event) => {
   location.hash = element("ticket").value.replace(/\s/g, "");
 };
 if (location.hash.length > 1) open(location.hash).catch(fail);
-else element("paste").hidden = false;

@@ -2,6 +2,7 @@
 // download begins only when all of them are verified.
 
 import { makeZip } from "client-zip";
+import filenamify from "filenamify/browser";
 
 import { content, entries } from "./files.js";
 
@@ -70,15 +71,14 @@ function streamOf(pieces) {
   });
 }
 
-// safeName makes a sender's name one component of a path, so that no archive unpacks outside its folder.
-function safeName(name) {
-  return /^[. ]*$/.test(name) ? "download" : name.replace(/[/\\\p{Cc}]/gu, "_");
-}
+// safeName makes a sender's name one component of a path on every system, so that an archive unpacks on Windows too, and
+// never outside its folder.
+const safeName = (name) => filenamify(name, { replacement: "_", maxLength: 255 });
 
-// unique numbers a name that safeName has made equal to an earlier one.
+// unique numbers a name that some file system would take for an earlier one.
 function unique(name, taken) {
   let free = name;
-  for (let n = taken.size; taken.has(free); n++) free = `${n} ${name}`;
-  taken.add(free);
+  for (let n = taken.size; taken.has(free.toLowerCase()); n++) free = `${n} ${name}`;
+  taken.add(free.toLowerCase());
   return free;
 }

@@ -13,15 +13,14 @@ import { varint } from "multiformats";
 import { CID } from "multiformats/cid";
 import { concat, equals, fromString } from "uint8arrays";
 
+import { Unreachable } from "./outage.js";
+
 // Milliseconds for one address, and for one answer of the sender.
 const [dialTime, answerTime] = [8_000, 20_000];
 
-// Unreachable is the error of a failed dial, which is worth another try.
-export class Unreachable extends Error {}
-
 export class Sender {
   // open starts a peer with a new identity. It listens nowhere and dials only the ticket's addresses.
-  static async open(ticket) {
+  static async open(ticket, outage) {
     if (!globalThis.WebTransport || !crypto.subtle) throw new Error("This page needs a browser with WebTransport, and an https:// address.");
     if (ticket.addresses.length === 0) throw new Error("The ticket has no address for browsers. Ask the sender for one from p2pnode share --browser.");
 
@@ -33,12 +32,13 @@ export class Sender {
       connectionGater: { denyDialMultiaddr: () => false }, // by default a sender on the local network is refused
       connectionMonitor: { enabled: false }, // its pings time out behind blocks on a slow line
     });
-    return new Sender(peer, ticket);
+    return new Sender(peer, ticket, outage);
   }
 
-  constructor(peer, ticket) {
+  constructor(peer, ticket, outage) {
     this.peer = peer;
     this.ticket = ticket;
+    this.outage = outage;
   }
 
   // connect returns a connection on which the sender has accepted the ticket.
@@ -54,7 +54,16 @@ export class Sender {
   // root returns the CID of the content, which for a live ticket is its newest version.
   async root() {
     if (!this.ticket.live) return this.ticket.root;
+    for (;;) {
+      try {
+        return await this.#newestRoot();
+      } catch (error) {
+        await this.outage.endure(error);
+      }
+    }
+  }
 
+  async #newestRoot() {
     const request = concat([await this.#scope(), new Uint8Array(8 + 1)]);
     const answer = await ask(await this.connect(), "/p2pnode/head/1", request, 768);
     const size = (answer[1] << 8) | answer[2];

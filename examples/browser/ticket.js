@@ -15,7 +15,7 @@ const addressFlags = { overIP6: 4, byRelay: 8, bySame: 16 };
 const [dagPB, raw, sha256] = [0x70, 0x55, 0x12];
 const ed25519 = Uint8Array.of(0x00, 0x24, 0x08, 0x01, 0x12, 0x20); // begins the ID of a peer with such a key
 
-const damaged = () => new Error("The ticket is damaged or incomplete. Copy it again.");
+const damaged = () => new Error("The ticket is damaged or incomplete. Copy it again, and paste it above.");
 
 class Reader {
   constructor(bytes) {

@@ -42,6 +42,7 @@ var (
 	pages    = flag.String("peers.pages", "", "absolute path of the built pages; without it the tests of browsers as peers are skipped")
 	kubo     = flag.String("peers.kubo", "", "absolute path of Kubo's ipfs")
 	peerSize = flag.Int64("peers.size", 1<<30, "bytes of the large file that the page saves")
+	outage   = flag.Duration("peers.outage", 2*time.Minute, "how long the sender stays away during a download")
 )
 
 // pagesURL is on the visitor's loopback, which browsers trust as they do https.
@@ -146,10 +147,20 @@ func TestPeerSavesFolder(t *testing.T) {
 	b.save("Save as zip")
 	b.look("saved")
 	testbed.Await(l, patience, "download", func() bool { return l.size(b.folder+"/holiday.zip") > 0 })
+	must.Do(os.Rename(filepath.Join(l.dir, "holiday", markup), filepath.Join(l.dir, "holiday", "_img src=x onerror=alert(1)_.html"))) // for Windows
 	l.sh(l.visitor, "python3 -m zipfile -e %s/holiday.zip out; diff -r holiday out/holiday", b.folder)
+
+	// The rows are in order, the status of a late one is in sight, and the browser's Back button stays in the share.
 	b.click("été")
 	b.click("Show more")
 	b.awaitOrFail(`document.querySelectorAll("li").length == 400`)
+	b.awaitOrFail(`[...document.querySelectorAll("li bdi")].every((row, i) => parseInt(row.textContent) == i)`)
+	b.eval(`document.querySelector("li:last-child").scrollIntoView()`)
+	b.save("399-")
+	b.awaitOrFail(`scrollY > innerHeight && document.querySelector("#status").getBoundingClientRect().top >= 0`)
+	b.look("late row")
+	b.eval("history.back()")
+	b.see("zeros")
 
 	l.write("live/first", 10)
 	url, _ = l.pageOf(l.sender, "--live --once live")
@@ -192,8 +203,12 @@ func TestPeerLosesSender(t *testing.T) {
 	begin()
 	b.look("progress")
 	daemon.Stop()
+	b.see("Cannot reach the sender")
+	b.look("waiting")
+	time.Sleep(*outage)
+	b.awaitOrFail(`document.querySelector("progress").value > 2e6 && !document.querySelector("#transfer").hidden`)
 	l.daemon(l.sender, "sender")
-	b.awaitOrFail(`!!document.querySelector(".done")`)
+	b.awaitOrFail(`!!document.querySelector(".done") && !document.querySelector("#waiting").textContent`)
 	b.expect("film.bin", "film.bin")
 
 	l.pageOf(l.sender, "film.bin") // another ticket keeps the blocks
@@ -204,6 +219,23 @@ func TestPeerLosesSender(t *testing.T) {
 	b.visit(url)
 	b.refuses("withdrawn")
 	b.look("withdrawn")
+}
+
+func TestPeerTakesAnotherTicketForACutOne(t *testing.T) {
+	l := newPeerLab(t)
+	daemon := l.daemon(l.sender, "sender")
+	l.write("note.bin", 100)
+	url, ticket := l.pageOf(l.sender, "note.bin")
+	daemon.Stop()
+
+	b := l.chromium(url[:len(url)-10])
+	b.refuses("Copy it again")
+	b.eval(fmt.Sprintf(`document.querySelector("#ticket").value = %q`, ticket))
+	b.click("Open")
+	b.see("Cannot reach the sender")
+	l.daemon(l.sender, "sender")
+	b.save("Save")
+	b.expect("note.bin", "note.bin")
 }
 
 func TestPeerRefusesCorruptBlock(t *testing.T) {
