@@ -42,7 +42,7 @@ async function open(text) {
 }
 
 function showOutage(cause) {
-  const text = cause ? `${cause.message} Keep this page open: it goes on when the sender is back.` : "";
+  const text = cause ? `${cause.message} Keep this page open: it tries again every minute.` : "";
   if (element("waiting").textContent !== text) element("waiting").textContent = text; // or a screen reader repeats it
 }
 

@@ -19,6 +19,9 @@ import { Unreachable } from "./outage.js";
 const [dialTime, answerTime] = [8_000, 20_000];
 
 export class Sender {
+  #attempts = 0; // to dial, that have failed in a row
+  #reachedAt; // the address of the last connection
+
   // open starts a peer with a new identity. It listens nowhere and dials only the ticket's addresses.
   static async open(ticket, outage) {
     if (!globalThis.WebTransport || !crypto.subtle) throw new Error("This page needs a browser with WebTransport, and an https:// address.");
@@ -73,20 +76,31 @@ export class Sender {
   }
 
   async #dial() {
-    const { addresses, sender } = this.ticket;
+    const { sender } = this.ticket;
     const open = this.peer.getConnections(sender).find((c) => c.status === "open");
     if (open) return open;
 
     let denied = false;
-    for (const address of addresses.flatMap(withEachCertificate)) {
+    for (const address of this.#addressesToTry()) {
       try {
-        return await this.peer.dial(address.encapsulate(`/p2p/${sender}`), { signal: AbortSignal.timeout(dialTime), force: true });
+        const connection = await this.peer.dial(address.encapsulate(`/p2p/${sender}`), { signal: AbortSignal.timeout(dialTime), force: true });
+        [this.#reachedAt, this.#attempts] = [address, 0];
+        return connection;
       } catch (error) {
         denied ||= error.message.includes("PERMISSION_DENIED");
       }
     }
+    this.#attempts++;
     if (denied) throw new Error(`The sender's relay admits no browsers. Its operator can run p2pnode relay allow ${sender}.`);
     throw new Unreachable("Cannot reach the sender. It is offline or on another network, or the ticket's address has expired.");
+  }
+
+  // Failed handshakes are scarce (see outage.js), so only the first attempt tries all addresses. Each later one tries a
+  // single one: the next in turn, or three times in four the one that has worked.
+  #addressesToTry() {
+    const all = this.ticket.addresses.flatMap(withEachCertificate);
+    if (!this.#reachedAt) return this.#attempts === 0 ? all : [all[(this.#attempts - 1) % all.length]];
+    return this.#attempts % 4 < 3 ? [this.#reachedAt] : [all[Math.floor(this.#attempts / 4) % all.length]];
   }
 
   async #prove(connection) {

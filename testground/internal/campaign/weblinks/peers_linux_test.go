@@ -208,7 +208,10 @@ func TestPeerLosesSender(t *testing.T) {
 	time.Sleep(*outage)
 	b.awaitOrFail(`document.querySelector("progress").value > 2e6 && !document.querySelector("#transfer").hidden`)
 	l.daemon(l.sender, "sender")
-	b.awaitOrFail(`!!document.querySelector(".done") && !document.querySelector("#waiting").textContent`)
+	back := time.Now()
+	b.awaitOrFail(`!document.querySelector("#waiting").textContent`)
+	l.atMost("seconds until the page has noticed the sender", time.Since(back).Seconds(), 150) // two attempts
+	b.awaitOrFail(`!!document.querySelector(".done")`)
 	b.expect("film.bin", "film.bin")
 
 	l.pageOf(l.sender, "film.bin") // another ticket keeps the blocks
