@@ -44,18 +44,6 @@ func (c *Client) RichTextChanges(ctx context.Context, at DocPath, after string) 
 	return items[Change](ctx, c, "doc/deltas", q)
 }
 
-// richTextAt returns the text or string at a path as a text, or nil if there is no value.
-func richTextAt(root *docvalue.Node, path []string) (*docvalue.Node, error) {
-	v, _ := root.Find(path...)
-	if s, ok := v.Scalar().(string); ok {
-		return v.WithText(s), nil
-	}
-	if v != nil && v.Type() != docvalue.Text {
-		return nil, fmt.Errorf("text %s: %w: the value has type %s", docvalue.Describe(path), docvalue.ErrNotFound, v.Type())
-	}
-	return v, nil
-}
-
 // docReadDelta is docRead for rich text. The Snapshot's value is a Quill delta, which an editor can load.
 func (s *server) docReadDelta(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 	path := r.place()
@@ -71,7 +59,7 @@ func (s *server) docReadDelta(ctx context.Context, r *request, d *doccache.Doc) 
 	if err != nil {
 		return nil, err
 	}
-	text, err := richTextAt(state.Root, path)
+	text, err := quill.TextAt(state.Root, path)
 	if err != nil {
 		return nil, err
 	}
@@ -104,19 +92,11 @@ func docEditDelta(ctx context.Context, r *request, d *doccache.Doc) (any, error)
 	// The delta's positions refer to the base version, so it is applied in Func, which receives that version.
 	var applied Applied
 	e.Func = func(base *docvalue.Node) (*docvalue.Node, error) {
-		old, err := richTextAt(base, path)
+		draft, changed, err := quill.Editor{Formats: formats}.ApplyAt(base, path, delta, d.Tag())
 		if err != nil {
 			return nil, err
 		}
-		text, err := quill.Editor{Formats: formats}.Apply(old, delta)
-		if err != nil {
-			return nil, fmt.Errorf("edit %s: %w", docvalue.Describe(path), err)
-		}
-		applied.Changed = !docvalue.Equal(old, text)
-		draft, err := docvalue.Patch(base, []docvalue.Op{{Action: docvalue.Set, Path: path, Value: text}}, d.Tag())
-		if err != nil {
-			return nil, err
-		}
+		applied.Changed = changed
 		return docvalue.WithKeys(base, draft, latest.Root)
 	}
 	err = e.run(ctx, d, &applied)
@@ -138,8 +118,8 @@ func parseFormats(list string) (marks.Formats, error) {
 func docDeltas(ctx context.Context, r *request, d *doccache.Doc) (any, error) {
 	path := r.place()
 	return nil, streamChanges(ctx, r, d, func(before *docvalue.Node, c doctree.Change) (any, error) {
-		old, _ := richTextAt(before, path) // another type counts as empty
-		text, err := richTextAt(c.To.Root, path)
+		old, _ := quill.TextAt(before, path) // another type counts as empty
+		text, err := quill.TextAt(c.To.Root, path)
 		return quill.Diff(old, text), err
 	})
 }

@@ -2,10 +2,10 @@ package control
 
 import (
 	"crypto/subtle"
-	"net"
 	"net/http"
-	"net/url"
 	"strings"
+
+	"github.com/p2pnode/p2pnode/internal/net/localweb"
 )
 
 // guard refuses requests from foreign web pages, and from clients without the token. A page in the owner's browser can
@@ -20,9 +20,9 @@ func (g *guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cache-Control", "no-store")
 	switch {
-	case !localHost(r.Host):
+	case !localweb.IsLocalHost(r.Host):
 		refuse(w, http.StatusForbidden, "host "+r.Host+" is not allowed: use localhost or a loopback address")
-	case !sameOrigin(r):
+	case !localweb.IsSameOrigin(r):
 		refuse(w, http.StatusForbidden, "cross-origin requests are not allowed")
 	case !g.authorized(r):
 		w.Header().Set("WWW-Authenticate", "Bearer")
@@ -36,31 +36,6 @@ func refuse(w http.ResponseWriter, status int, message string) {
 	w.Header().Set("Content-Type", typeEvents)
 	w.WriteHeader(status)
 	w.Write(event(kindError, &Error{Code: CodeAuth, Message: message})) // a client that is gone needs none
-}
-
-// localHost reports whether a request names localhost or a loopback address, which no foreign DNS can supply.
-func localHost(hostport string) bool {
-	host := hostport
-	if h, _, err := net.SplitHostPort(hostport); err == nil {
-		host = h
-	}
-	return strings.EqualFold(host, "localhost") || net.ParseIP(strings.Trim(host, "[]")).IsLoopback()
-}
-
-// sameOrigin reports whether a request comes from outside of browsers, or from a
-// page that this server itself has served.
-func sameOrigin(r *http.Request) bool {
-	switch r.Header.Get("Sec-Fetch-Site") {
-	case "", "same-origin", "none":
-	default:
-		return false
-	}
-	origin := r.Header.Get("Origin")
-	if origin == "" {
-		return true
-	}
-	u, err := url.Parse(origin)
-	return err == nil && u.Host != "" && u.Host == r.Host
 }
 
 func (g *guard) authorized(r *http.Request) bool {
