@@ -234,6 +234,22 @@ func (d *Doc) recall(version string) (s State, number int, ok bool) {
 	return d.past, -1, d.past.Version == version
 }
 
+// Between returns the consecutive states from one version to a later one, with both, or nil if they are not all in memory.
+func (d *Doc) Between(from, to string) []State {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	end := 0
+	for i, s := range slices.Backward(d.states) {
+		if end == 0 && s.Version == to {
+			end = i + 1
+		}
+		if end > 0 && s.Version == from {
+			return slices.Clone(d.states[i:end])
+		}
+	}
+	return nil
+}
+
 // explain adds ErrVersion to the errors that an unavailable version causes.
 func explain(err error) error {
 	if errors.Is(err, crdt.ErrMissing) || errors.Is(err, crdt.ErrBeforeHorizon) {

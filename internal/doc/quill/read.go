@@ -6,6 +6,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/internal/base/marks"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
@@ -20,8 +21,10 @@ func AttributesAt(text *docvalue.Node, pos int) Attributes {
 }
 
 // Diff returns the change from one text to another. For consecutive versions it has the exact edits.
-func Diff(old, new *docvalue.Node) Delta {
-	splices := docvalue.TextSplices(old, new)
+func Diff(old, new *docvalue.Node) Delta { return diffBy(old, new, docvalue.TextSplices(old, new)) }
+
+// diffBy is Diff for known splices of the characters, from front to back.
+func diffBy(old, new *docvalue.Node, splices []crdt.Splice) Delta {
 	r := reader{text: new, delta: Delta{}}
 	if old.Len() > 0 {
 		r.changes = marks.Changes(old.MovedMarks(splices), new.Marks())
