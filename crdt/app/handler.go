@@ -5,10 +5,12 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"iter"
 	"net/http"
+	"os"
 	"strings"
 
 	"github.com/p2pnode/p2pnode/internal/doc/bridge"
@@ -18,7 +20,7 @@ import (
 
 // HandlerOptions say what the pages of a [Handler] may use. The zero value offers nothing.
 type HandlerOptions[T any] struct {
-	// Token admits a page. Default: a random one, so pages that are open when the program restarts cannot reconnect.
+	// Token admits a page. Default: a random one, so open pages cannot reconnect after a restart: see [StoredToken].
 	Token string
 	// Files are the page's own, and need no token. They may load nothing from other servers, and no inline script or
 	// style. Default: the Handler serves only the paths below /p2pnode/.
@@ -75,6 +77,20 @@ func NewHandler[T any](o HandlerOptions[T]) *Handler {
 
 // Token returns the secret that admits a page. The client takes it from the page's address, as in "/?token=TOKEN".
 func (h *Handler) Token() string { return h.token }
+
+// StoredToken returns the token in a file. It creates a missing file with a random one, for its owner only.
+func StoredToken(file string) (string, error) {
+	data, err := os.ReadFile(file)
+	token := strings.TrimSpace(string(data))
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && token == "") {
+		token = rand.Text()
+		err = os.WriteFile(file, []byte(token), 0o600)
+	}
+	if err != nil {
+		return "", fmt.Errorf("keep the pages' token: %w", err)
+	}
+	return token, nil
+}
 
 // ServeHTTP serves the client, its connections, and the page's files.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {

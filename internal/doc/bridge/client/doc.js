@@ -33,6 +33,7 @@ export class Doc {
   #editor = crypto.randomUUID();
   #stop;
   #onClosed;
+  #typingPause;
   #state = new Store(/** @type {api.DocState} */ ({ id: "", connected: false, saved: true, people: [], undo: 0, redo: 0 }));
   subscribe = this.#state.subscribe;
   get = this.#state.get;
@@ -59,7 +60,7 @@ export class Doc {
   #closing = false;
   #stale = true; // the program has news
   #wantValue = true;
-  #pause = 0; // a timer, while refused typing waits
+  #pause = 0; // a timer, while the steps wait
 
   /** @type {{ seq: number, status: api.SyncState } | undefined} */
   #report;
@@ -69,9 +70,11 @@ export class Doc {
   /**
    * @param {Socket} socket
    * @param {string} name
+   * @param {number} typingPause
    * @param {() => void} onClosed
    */
-  constructor(socket, name, onClosed) {
+  constructor(socket, name, typingPause, onClosed) {
+    this.#typingPause = typingPause;
     this.#socket = socket;
     this.#onClosed = onClosed;
     this.#stop = socket.follow(
@@ -147,6 +150,7 @@ export class Doc {
     // Refused typing takes in all that follows, so deleting the cause ends the refusal.
     if (waits && (!step.newGroup || this.get().error || this.#queue.length >= STEPS_MAX)) last.change = compose(last.change, step.change);
     else this.#queue.push(step);
+    if (!waits && this.#typingPause > 0) this.#wait(this.#typingPause);
     this.#update({ people: this.#shownPeople() });
   }
 
@@ -270,7 +274,7 @@ export class Doc {
     const presence = { state: this.#presence, selection: place(focused, focused?.selection) };
     const shows = based && this.#queue.length === 0 && JSON.stringify(presence) !== this.#shownPresence;
 
-    const lacks = !this.#pause && (!based || wantValue);
+    const lacks = !(this.#pause && this.get().error) && (!based || wantValue);
     if (!step && !shows && !lacks && !this.#stale) return undefined;
     this.#stale = false;
     if (shows || step) this.#shownPresence = shows ? JSON.stringify(presence) : "";
@@ -368,10 +372,15 @@ export class Doc {
     for (const { outcome } of this.#queue) outcome?.reject(error);
     const typing = Map.groupBy(this.#queue.filter((s) => !s.outcome), (s) => s.text);
     this.#queue = [...typing.values()].map((steps) => ({ ...steps[0], change: steps.map((s) => s.change).reduce(compose) }));
+    this.#wait(REFUSAL_PAUSE);
+    this.#update({ error });
+  }
+
+  /** @param {number} ms for which no step is sent */
+  #wait(ms) {
     this.#pause ||= setTimeout(() => {
       [this.#pause, this.#stale] = [0, true];
       this.#update();
-    }, REFUSAL_PAUSE);
-    this.#update({ error });
+    }, ms);
   }
 }

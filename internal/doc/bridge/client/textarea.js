@@ -32,22 +32,24 @@ function fromShown(text, pos) {
 export function bindTextarea(doc, path, area) {
   let text = ""; // what the textarea stands for, apart from a word that is being composed
   let before = { anchor: 0, head: 0 }; // the selection before the input
+  let start = Infinity; // the input changes nothing before the selection, unless it is a drop or a script's
   let composing = false;
   let writing = false;
 
   const selection = () => {
-    const [start, end] = [fromShown(text, area.selectionStart), fromShown(text, area.selectionEnd)];
-    return area.selectionDirection === "backward" ? { anchor: end, head: start } : { anchor: start, head: end };
+    const [from, to] = [fromShown(text, area.selectionStart), fromShown(text, area.selectionEnd)];
+    return area.selectionDirection === "backward" ? { anchor: to, head: from } : { anchor: from, head: to };
   };
   const select = () => void (composing || writing || binding.select(document.activeElement === area ? selection() : undefined));
 
   /** Reports the user's edit. New lines end as most of the text's do. */
   function read(alone = false) {
     const [old, value] = [asShown(text), area.value.toWellFormed()];
-    const [prefix, suffix] = common(old, value, toShown(text, Math.min(before.anchor, before.head)), area.selectionEnd);
+    const [prefix, suffix] = common(old, value, start, area.selectionEnd);
     const [from, to] = [fromShown(text, prefix), fromShown(text, old.length - suffix)];
     const crlf = text.includes("\r") && 2 * (text.length - old.length) > old.split("\n").length - 1;
     const insert = value.slice(prefix, value.length - suffix).replaceAll("\n", crlf ? "\r\n" : "\n");
+    start = Infinity;
     if (old === value) return;
 
     text = text.slice(0, from) + insert + text.slice(to);
@@ -88,11 +90,13 @@ export function bindTextarea(doc, path, area) {
   const { signal } = bound;
   takeOverUndo(doc, area, signal);
   for (const type of ["selectionchange", "focus", "blur"]) area.addEventListener(type, select, { signal });
-  area.addEventListener("beforeinput", () => void (composing || (before = selection())), { signal });
+  area.addEventListener("beforeinput", ({ inputType }) => {
+    if (!composing) [before, start] = [selection(), inputType === "insertFromDrop" ? Infinity : area.selectionStart];
+  }, { signal });
   area.addEventListener("input", (event) => {
     if (!composing && !writing) read(/Paste|Drop|Drag|Cut/.test(/** @type {InputEvent} */ (event).inputType));
   }, { signal });
-  area.addEventListener("compositionstart", () => ([composing, before] = [true, selection()]), { signal });
+  area.addEventListener("compositionstart", () => ([composing, before, start] = [true, selection(), area.selectionStart]), { signal });
   area.addEventListener("compositionend", () => {
     composing = false;
     read();

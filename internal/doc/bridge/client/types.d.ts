@@ -16,7 +16,10 @@ export interface Store<T> {
 
 export interface Client extends Store<ClientState> {
   /** Opens a document, with an undo history and a presence of its own. */
-  open<T = any, P = any>(name?: string): Doc<T, P>;
+  open<T = any, P = any>(name?: string, options?: {
+    /** The milliseconds that typing gathers before it is saved, which makes fewer commits. Default: 0. */
+    typingPause?: number;
+  }): Doc<T, P>;
   /** Runs one of HandlerOptions.Calls. It fails without a connection, and is never repeated. */
   call<R = any>(name: string, args?: unknown): Promise<R>;
   /** Follows one of HandlerOptions.Feeds, such as a view, while the store has subscribers. */
