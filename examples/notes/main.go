@@ -5,7 +5,7 @@
 //	go run ./examples/notes               # create or reopen the note, and press Invite
 //	go run ./examples/notes -join TICKET  # on the other machine
 //
-// Read tab.go for the use of package app, and page/sync.js for its connection to the Quill editor.
+// Read note.go for the use of package app, and page/main.js for its connection to the Quill editor.
 package main
 
 import (
@@ -21,8 +21,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"time"
-
-	"github.com/gorilla/websocket"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
@@ -84,8 +82,15 @@ func run() error {
 	if key := doc.RecoveryKey(); key != "" {
 		fmt.Printf("The recovery key replaces this device if it is lost. Keep it offline; it is shown only once:\n%s\n\n", key)
 	}
-	fmt.Printf("Open http://%s/\n", listener.Addr())
-	web := &http.Server{Handler: handler(a, doc)}
+
+	token, err := app.StoredToken(filepath.Join(*dir, "page.token"))
+	if err != nil {
+		return err
+	}
+	pages := handler(a, doc, token)
+	defer pages.Close()
+	fmt.Printf("Open http://%s/?token=%s\n", listener.Addr(), token)
+	web := &http.Server{Handler: pages}
 	context.AfterFunc(ctx, func() { web.Close() })
 	if err := web.Serve(listener); ctx.Err() == nil {
 		return err
@@ -110,33 +115,4 @@ func openNote(ctx context.Context, a *app.App, ticket string) (*app.Doc[Note], e
 	}
 	_, err = doc.Update(ctx, func(n *Note) error { return n.Body.Append("\n") }) // Quill's empty document
 	return doc, err
-}
-
-func handler(a *app.App, doc *app.Doc[Note]) http.Handler {
-	files, _ := fs.Sub(page, "page") // the name is valid
-	mux := http.NewServeMux()
-	mux.Handle("GET /", http.FileServerFS(files))
-	mux.HandleFunc("GET /pictures/{root}", pictures{doc}.serve)
-	mux.Handle("POST /pictures", http.NewCrossOriginProtection().Handler(http.HandlerFunc(pictures{doc}.add)))
-	mux.HandleFunc("GET /socket", func(w http.ResponseWriter, r *http.Request) {
-		socket, err := new(websocket.Upgrader).Upgrade(w, r, nil) // it refuses the pages of other sites
-		if err != nil {
-			return
-		}
-		defer socket.Close()
-		socket.SetReadLimit(app.EditSizeMax)
-		t := &tab{app: a, doc: doc, socket: socket, editor: doc.Editor(app.EditorOptions{})}
-		if err := t.run(r.Context()); err != nil {
-			_ = socket.WriteJSON(event{Error: err.Error()}) // the page may be gone
-		}
-	})
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if host, _, _ := net.SplitHostPort(r.Host); host != "127.0.0.1" && host != "localhost" { // DNS rebinding
-			http.Error(w, "open the note at the address that it has printed", http.StatusForbidden)
-			return
-		}
-		w.Header().Set("Content-Security-Policy", "default-src 'self'; frame-ancestors 'none'")
-		w.Header().Set("X-Content-Type-Options", "nosniff")
-		mux.ServeHTTP(w, r)
-	})
 }

@@ -1,87 +1,75 @@
-import { FORMATS } from "./formats.js";
-import { uploader } from "./pictures.js";
-import { Sync } from "./sync.js";
+import { bindQuill, connect } from "/p2pnode/client.js";
+import { enablePictures, isPicture } from "./pictures.js";
 
 const $ = (id) => document.getElementById(id);
-const showError = (text) => ($("error").textContent = text);
+const showError = ({ message }) => ($("error").textContent = message);
 
-// The document's undo history takes the place of Quill's, and so gets its keys.
-class DocumentHistory extends Quill.import("modules/history") {
-  undo() {
-    sync.request(() => ({ action: "undo", selection: sync.selection }));
-  }
+const client = connect();
+const note = client.open();
 
-  redo() {
-    sync.request(() => ({ action: "redo", selection: sync.selection }));
-  }
-}
-Quill.register("modules/history", DocumentHistory, true);
+// A link that is entered without a scheme would not be shown.
+Quill.import("formats/link").sanitize = (url) => (/^(https?:\/\/|mailto:)/i.test(url) ? url : `https://${url}`);
 
 const quill = new Quill($("editor"), {
   theme: "snow",
-  formats: FORMATS,
+  formats: ["bold", "italic", "underline", "strike", "link", "header", "list", "picture"],
   readOnly: true, // until the note has arrived
   modules: {
     toolbar: [["bold", "italic", "underline", "link"], [{ header: 1 }, { header: 2 }], [{ list: "bullet" }, { list: "ordered" }], ["clean"]],
-    history: { maxStack: 0 },
-    uploader: uploader(showError),
+    uploader: enablePictures(note, showError),
     keyboard: { bindings: { "list autofill": { key: " ", prefix: /^(1\.|-|\*)$/ } } }, // no check boxes
   },
 });
 const layer = quill.addContainer("carets");
-let carets = [];
-let online = true;
-
-const sync = new Sync(quill, (event) => {
-  if (event.version) {
-    quill.enable();
-    carets = event.carets ?? [];
-    $("online").checked = online = event.online;
-  }
-  if (event.error) showError(event.error);
-  if (event.ticket) {
-    $("command").textContent = `go run ./examples/notes -join ${event.ticket}`;
-    $("invitation").hidden = false;
-  }
-  $("status").textContent = status();
-  if (!sync.composing) drawCarets();
+bindQuill(note, "Body", quill, {
+  embeds: { picture: isPicture },
+  onDropped: () => showError({ message: "A link was too long to be saved. Its text is kept." }),
 });
 
-function status() {
-  if (sync.state === "connecting") return "Connecting";
-  if (sync.unsaved.ops.length > 0) return "Saving";
-  return online ? "Saved" : "Saved offline";
+function drawStatus() {
+  const { connected, saved, error } = note.get();
+  if (connected) quill.enable();
+  if (error) showError(error);
+  if (client.get().connection === "refused") showError({ message: "Open the address that the program has printed." });
+  $("status").textContent = !connected ? "Connecting" : error ? "Not saved" : !saved ? "Saving" : $("online").checked ? "Saved" : "Saved offline";
 }
 
 function drawCarets() {
+  if (quill.composition.isComposing) return;
   layer.replaceChildren();
-  for (const { name, pos } of carets) {
-    const { left, top, height } = quill.getBounds(sync.unsaved.transformPosition(pos, true));
+  for (const { self, state, selection } of note.get().people) {
+    if (self || !selection) continue;
+    const name = typeof state?.name === "string" ? state.name.slice(0, 30) : "";
+    const { left, top, height } = quill.getBounds(selection.head);
     const hue = [...name].reduce((sum, letter) => (sum * 31 + letter.codePointAt(0)) % 360, 0);
     const caret = layer.appendChild(document.createElement("div"));
     caret.className = "caret";
-    caret.appendChild(document.createElement("span")).textContent = name.slice(0, 30) || "Guest";
+    caret.appendChild(document.createElement("span")).textContent = name || "Guest";
     Object.assign(caret.style, { left: `${left}px`, top: `${top}px`, height: `${height}px`, background: `hsl(${hue} 70% 35%)` });
   }
 }
 
-function ownCaret() {
-  const { index, length } = quill.selection.savedRange;
-  return { action: "caret", name: $("name").value, caret: Math.min(index + length, quill.getLength() - 1) };
+async function invite() {
+  $("command").textContent = `go run ./examples/notes -join ${await client.call("invite")}`;
+  $("invitation").hidden = false;
 }
 
-quill.on("editor-change", () => sync.request(ownCaret));
-quill.root.addEventListener("input", () => showError(""));
-$("undo").onclick = () => quill.history.undo();
-$("redo").onclick = () => quill.history.redo();
-$("invite").onclick = () => sync.request(() => ({ action: "invite" }));
-$("online").onchange = ({ target: { checked } }) => sync.request(() => ({ action: "online", online: checked }));
-$("name").value = localStorage.name ?? "";
-$("name").oninput = () => {
-  localStorage.name = $("name").value;
-  sync.request(ownCaret);
-};
+let online = true; // as the program has last said; another tab may use the switch
+function showOnline(now) {
+  if (now !== online) $("online").checked = online = now;
+  drawStatus();
+}
+
+client.subscribe(drawStatus);
+note.subscribe(drawStatus);
+note.subscribe(drawCarets);
+note.sync.subscribe((sync) => sync && showOnline(sync.online));
 addEventListener("resize", drawCarets);
-addEventListener("beforeunload", (event) => {
-  if (sync.unsaved.ops.length > 0) event.preventDefault();
-});
+quill.root.addEventListener("input", () => showError({ message: "" }));
+$("undo").onclick = () => note.undo().catch(showError);
+$("redo").onclick = () => note.redo().catch(showError);
+$("invite").onclick = () => invite().catch(showError);
+$("online").onchange = () => client.call("online", $("online").checked).then(drawStatus, showError);
+$("name").value = localStorage.name ?? "";
+$("name").oninput = () => note.setPresence({ name: (localStorage.name = $("name").value) });
+note.setPresence({ name: $("name").value });

@@ -9,10 +9,11 @@ class Picture extends Quill.import("parchment").EmbedBlot {
   static blotName = "picture";
   static className = "picture";
   static tagName = "IMG";
+  static note; // which has the attachments
 
   static create(value) {
     const node = super.create();
-    const load = () => (node.src = `/pictures/${value.attachment}`);
+    const load = () => (node.src = Picture.note.url(value));
     node.dataset.picture = JSON.stringify(value);
     node.alt = String(value.name ?? "");
     node.onerror = () => setTimeout(() => node.isConnected && load(), RETRY);
@@ -32,21 +33,20 @@ class Picture extends Quill.import("parchment").EmbedBlot {
 }
 Quill.register(Picture);
 
-// uploader returns the options of the Quill module that receives pasted and dropped files.
-export function uploader(onError) {
+// enablePictures returns the options of the Quill module that receives pasted and dropped files.
+export function enablePictures(note, onError) {
+  Picture.note = note;
   return {
     mimetypes: TYPES,
     async handler(range, files) {
       this.quill.setSelection(range, "silent"); // the selection keeps its place while others type
-      for (const file of files) await insert(this.quill, file).catch((error) => onError(error.message));
+      for (const file of files) await insert(note, this.quill, file).catch(onError);
     },
   };
 }
 
-async function insert(quill, file) {
-  const response = await fetch(`/pictures?name=${encodeURIComponent(file.name)}`, { method: "POST", body: file });
-  if (!response.ok) throw new Error(await response.text());
-  const picture = await response.json();
+async function insert(note, quill, file) {
+  const picture = await note.attach(file);
   if (quill.composition.isComposing) await new Promise((done) => quill.once("composition-end", done));
 
   const Delta = Quill.import("delta");
