@@ -9,11 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/p2pnode/p2pnode/control"
-	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/doc/bridge"
 	"github.com/p2pnode/p2pnode/internal/doc/doccache"
-	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 	"github.com/p2pnode/p2pnode/node"
 )
@@ -108,68 +106,23 @@ func preview(v any) string {
 	return text
 }
 
-// typing is the state of an editor. Version has every edit that led to Base, and Text is Base with the edits since.
-// An editor that does not know whether its last request was stored sends no version, which means the latest.
-type typing struct {
-	Doc        string
-	Path       []string
-	Version    string
-	Base, Text string
-}
-
-type synced struct {
-	Splices []splice `json:"splices"` // from the editor's text to the document's
-	Version string   `json:"version"`
-}
-
-// sync stores an editor's new edits, and returns those that it lacks.
-func (d documents) sync(ctx context.Context, in typing) (synced, error) {
-	if len(in.Path) == 0 {
-		return synced{}, refusal("the text has no key", "")
-	}
-	docs, doc, err := d.open(ctx, in.Doc)
+// openForEditor opens a document for the page's editor, which may type in any text.
+func (d documents) openForEditor(ctx context.Context, id string) (*bridge.Doc, error) {
+	docs, doc, err := d.open(ctx, id)
 	if err != nil {
-		return synced{}, err
+		return nil, err
 	}
 	cached, release, err := d.docCache.Open(ctx, doc, docs.Author())
 	if err != nil {
-		return synced{}, err
+		return nil, err
 	}
-	defer release()
-
-	// Apply the typing to the editor's version. If that is unknown here or was compacted away, apply it to the latest
-	// one, with whose text apply merges it.
-	if in.Base != in.Text {
-		_, err = cached.Edit(ctx, doctree.Edit{Base: in.Version, Func: in.apply})
+	text := func(root *docvalue.Node, keys []string) ([]string, error) {
+		if len(keys) == 0 {
+			return nil, errors.New("edit text: it has no key")
+		}
+		return valuePath(root, keys), nil
 	}
-	if errors.Is(err, doctree.ErrVersion) || errors.Is(err, crdt.ErrBeforeHorizon) {
-		_, err = cached.Edit(ctx, doctree.Edit{Func: in.apply})
-	}
-	if err == nil {
-		err = doc.Flush(ctx) // the page may have seen heads that m gets only once they are on disk
-	}
-	if err != nil {
-		return synced{}, err
-	}
-
-	now, err := cached.At(ctx, "")
-	text, _ := now.Root.Find(valuePath(now.Root, in.Path)...)
-	return synced{browserSplices(in.Text, asTyped(text.String())), now.Version}, err
-}
-
-// apply returns a root with the typing. The root's text is Base, unless the editor has not yet shown an edit of a peer.
-func (in typing) apply(root *docvalue.Node) (*docvalue.Node, error) {
-	path := valuePath(root, in.Path)
-	old, _ := root.Find(path...)
-	if old != nil && old.Type() != docvalue.Text {
-		return nil, refusal(control.Pointer(in.Path)+" holds a value that is not a text", "copy what you typed into a text with another key")
-	}
-	a := first
-	if in.Version == "" {
-		a = repeated
-	}
-	text := old.WithText(mergeTyped(in.Base, in.Text, old.String(), a))
-	return docvalue.Patch(root, []docvalue.Op{{Action: docvalue.Set, Path: path, Value: text}}, 0)
+	return &bridge.Doc{Doc: cached, Release: release, Text: text}, nil
 }
 
 // valuePath returns a path of the outline without the keys that make up a collection: "$list", an ID and "value" become

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
@@ -42,4 +43,38 @@ func TestAKeyNeverReplacesAPeersText(t *testing.T) {
 		u.See(`document.querySelector("textarea").value`, test.want)
 		u.await("the stored text", func() bool { return string(must.Get(peer.GetDoc(t.Context(), at))) == `"`+test.want+`"` })
 	}
+
+	// Undo reverts the user's typing, and not the peer's after it.
+	arrive("Bob: 🙂 red !")
+	u.Press("Ctrl+z")
+	u.See(`document.querySelector("textarea").value`, "Bob: 🙂 red car")
+}
+
+func TestTypingInAnItemAppliesToTheVersionThatWasShown(t *testing.T) {
+	testbed.Long(t)
+	u := newUser(t, 1280, "light")
+	doc := must.Get(must.Get(u.node.Docs()).CreatePublic(t.Context(), "notes"))
+	insert := func(s string) {
+		must.Get(doc.Update(t.Context(), func(tx *crdt.Tx) error {
+			item := tx.Map("cards").Map("$list").Map("id")
+			item.Set("is", true)
+			item.Map("value").Text("body").Insert(0, s)
+			return nil
+		}))
+	}
+	insert("buy milk\n")
+	u.visit("documents")
+	u.see("textarea:not([readonly])", "buy milk")
+
+	u.tabTo("textarea")
+	u.faults.noSync.Store(true)
+	(*u.faults.socket.Load()).Close()
+	insert("buy milk\n") // a comparison of texts cannot tell which line is new
+	u.Eval("document.activeElement.setSelectionRange(4, 4)")
+	u.Write("oat ")
+	u.faults.noSync.Store(false)
+	u.await("the stored text", func() bool {
+		text, _, _ := doc.Get(t.Context(), "cards", "$list", "id", "value", "body")
+		return text == "buy milk\nbuy oat milk\n"
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -21,8 +22,9 @@ const stalledName = "stalled.txt"
 // faults stands between the browser and the page's handler.
 type faults struct {
 	page      http.Handler
-	noSync    atomic.Bool   // the editor's requests get no answer
-	abandoned chan struct{} // closed when the browser gives up the stalled upload
+	noSync    atomic.Bool              // the editor cannot connect
+	socket    atomic.Pointer[net.Conn] // its latest
+	abandoned chan struct{}            // closed when the browser gives up the stalled upload
 }
 
 func (f *faults) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -35,16 +37,23 @@ func (f *faults) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Query().Get("name") == stalledName:
 		<-r.Context().Done()
 		close(f.abandoned)
-	case r.URL.Path == "/ui/doc/sync" && f.noSync.Load():
+	case r.URL.Path == "/p2pnode/socket" && f.noSync.Load():
 		panic(http.ErrAbortHandler)
 	default:
 		f.page.ServeHTTP(w, r)
 	}
 }
 
+func (f *faults) noteSocket(c net.Conn, state http.ConnState) {
+	if state == http.StateHijacked {
+		f.socket.Store(&c)
+	}
+}
+
 // typeWithoutDaemon needs an open document.
 func typeWithoutDaemon(u user) {
 	u.faults.noSync.Store(true)
+	(*u.faults.socket.Load()).Close()
 	u.tabTo("textarea")
 	u.Write("draft")
 	u.see("#saved", "Not saved")

@@ -57,7 +57,9 @@ func newUser(t *testing.T, width int, scheme string) user {
 	must.Succeed(t, err)
 	t.Cleanup(page.Close)
 	u.faults = &faults{page: page, abandoned: make(chan struct{})}
-	u.server = httptest.NewServer(u.faults)
+	u.server = httptest.NewUnstartedServer(u.faults)
+	u.server.Config.ConnState = u.faults.noteSocket
+	u.server.Start()
 	t.Cleanup(u.server.Close)
 	u.Call("Emulation.setDeviceMetricsOverride", object{"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": width < 500})
 	u.Call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": scheme}}})
@@ -244,7 +246,11 @@ func editTogether(t *testing.T, owner, guest user) {
 
 	// The guest's next request waits until its node has an edit of the owner.
 	guest.see("textarea:not([readonly])", "")
-	guest.Eval(`{ const real = fetch, gate = new Promise((open) => { window.release = open; }); window.fetch = async (...a) => (await gate, real(...a)); 0 }`)
+	guest.Eval(`{
+		const { send } = WebSocket.prototype, gate = new Promise((open) => { window.release = open; });
+		WebSocket.prototype.send = function (message) { gate.then(() => send.call(this, message)); };
+		0
+	}`)
 	guest.tabTo("textarea")
 	guest.Eval("document.activeElement.setSelectionRange(99, 99)")
 	guest.Write("two")

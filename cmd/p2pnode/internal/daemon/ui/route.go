@@ -9,7 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/control"
 )
 
-// requestSizeMax bounds a request in bytes. It fits two versions of a text of 16 MiB.
+// requestSizeMax bounds a request in bytes. It fits the names of a large folder.
 const requestSizeMax = 40 << 20
 
 // route makes a handler that takes a JSON object and answers with one event of the control API.

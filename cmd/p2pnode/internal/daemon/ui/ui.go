@@ -1,7 +1,7 @@
 // Package ui is the daemon's web page: static files that need no build and load nothing from other servers.
 //
 // The page uses the control API. Routes below /ui/ add what a browser cannot do with that alone: downloads
-// that outlive a tab, links that save a file, QR codes, and merging a typed text with the edits of peers.
+// that outlive a tab, links that save a file, and QR codes. The editor is the client of package bridge, below /p2pnode/.
 // All need the API's token, which the page gets in exchange for a key in its address.
 //
 // Invariant: a key works once. An address ends up in the browser's command line and history, where
@@ -18,6 +18,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/uploadlink"
 	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/internal/doc/bridge"
 	"github.com/p2pnode/p2pnode/internal/doc/doccache"
 	"github.com/p2pnode/p2pnode/internal/net/connlimit"
 	"github.com/p2pnode/p2pnode/node"
@@ -38,6 +39,7 @@ type Page struct {
 	token     string
 	downloads *downloads
 	inbox     *inbox
+	editors   *bridge.Server
 }
 
 // Options configure a page.
@@ -68,12 +70,14 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	uploads := &answers{token: token}
 	saves := &saves{node: n}
 	docs := documents{n, new(doccache.Cache)}
+	p.editors = bridge.New(bridge.Options{Token: token, Open: docs.openForEditor})
 
 	// These handlers check a token or a single-use key themselves.
 	mux.Handle("/api/", uploads.record(api))
 	mux.HandleFunc("GET /answer/{id}", uploads.serve)
 	mux.HandleFunc("POST /token", p.redeem)
 	mux.HandleFunc("GET /save/{key}", saves.serve)
+	mux.Handle(bridge.Prefix, p.editors)
 
 	mux.Handle("POST /ui/save", route(token, saves.link))
 	mux.Handle("POST /ui/describe", route(token, saves.describe))
@@ -88,7 +92,6 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	mux.Handle("POST /ui/inbox/end", route(token, in.end))
 	mux.Handle("POST /ui/folders", route(token, liveFolders{o.Repo}.list))
 	mux.Handle("POST /ui/doc/outline", route(token, docs.outline))
-	mux.Handle("POST /ui/doc/sync", route(token, docs.sync))
 
 	// The static files hold no secret, and need no token.
 	static := http.FileServerFS(page)
@@ -106,8 +109,9 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 // Link returns a path, with a new key, that opens the page once.
 func (p *Page) Link() string { return "/#" + p.tokens.issue(p.token) }
 
-// Close ends the page's downloads and its link for uploads, and waits for them.
+// Close ends the page's editors, its downloads and its link for uploads, and waits for them.
 func (p *Page) Close() {
+	p.editors.Close()
 	p.downloads.close()
 	p.inbox.close()
 }

@@ -26,7 +26,11 @@ function drawState() {
 function select(keys) {
   const id = doc.id + pointer(keys);
   path = keys;
-  for (const [other, e] of editors) if (other !== id && !e.unsaved) editors.delete(other);
+  for (const [other, e] of editors) {
+    if (other === id || e.unsaved) continue;
+    e.close();
+    editors.delete(other);
+  }
   if (!editors.has(id)) editors.set(id, new Editor(doc.id, path, `Text ${pointer(path)}`, drawState));
   editor = editors.get(id);
   if (!editor.area.isConnected) at("editor").replaceChildren(editor.area);
@@ -34,7 +38,7 @@ function select(keys) {
   patch(at("texts"), [...paths].map(([name, p]) => h("option", { value: JSON.stringify(p), "data-key": name }, name)));
   at("texts").value = JSON.stringify(path);
   drawState();
-  return editor.sync();
+  return editor.ready;
 }
 
 // drawTexts shows a document, or a newer version of the one that is shown.
@@ -58,5 +62,3 @@ onSubmit("new-text", async () => {
   await select(keys);
   editor.area.focus();
 });
-
-addEventListener("beforeunload", (e) => [...editors.values()].some((x) => x.unsaved) && e.preventDefault());
