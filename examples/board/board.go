@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
@@ -21,30 +22,17 @@ type Item struct {
 	Link   string             `json:"link"` // the ID of another board, or ""
 }
 
-// Person is the presence of one browser tab. It is never stored.
-type Person struct {
-	Name      string
-	Focus     app.ID       // the item with the keyboard focus
-	Selection []app.Cursor // its two ends in the notes
-}
-
-// A request holds the arguments of a page's call. Indexes and positions refer to Base, the version on its screen.
+// A request is a page's edit. Index refers to the version on its screen.
 type request struct {
-	Base             app.Version
+	Action           string
 	ID, Parent, File app.ID
 	Index            int
 	Text             string
-	Online           bool
-	Selection        []int
-	Splices          []struct {
-		Pos, Len int
-		Text     string
-	}
 }
 
 // apply edits a board as if there were no other members. The document merges the result with their edits.
-func (b *Board) apply(action string, q request) (err error) {
-	switch action {
+func (b *Board) apply(q request) (err error) {
+	switch q.Action {
 	case "title":
 		b.Title = q.Text
 	case "add":
@@ -59,14 +47,19 @@ func (b *Board) apply(action string, q request) (err error) {
 		err = b.Items.Delete(q.ID)
 	case "detach":
 		err = b.Items.Update(q.ID, func(item *Item) { _ = item.Files.Delete(q.File) }) // it may be gone already
-	case "type":
-		for i := 0; i < len(q.Splices) && err == nil; i++ {
-			err = b.Notes.Splice(app.UTF16, q.Splices[i].Pos, q.Splices[i].Len, q.Splices[i].Text)
-		}
 	default:
-		err = fmt.Errorf("unknown action %q", action)
+		err = fmt.Errorf("unknown action %q", q.Action)
 	}
 	return err
+}
+
+// attach adds an uploaded file to a card.
+func (b *Board) attach(file app.Blob, card json.RawMessage) error {
+	var id app.ID
+	if err := json.Unmarshal(card, &id); err != nil {
+		return err
+	}
+	return b.Items.Update(id, func(item *Item) { item.Files.Append(file) })
 }
 
 // titled returns the edit that gives a new board its title and columns.
@@ -74,7 +67,7 @@ func titled(title string) func(*Board) error {
 	return func(b *Board) error {
 		b.Title = title
 		for _, column := range []string{"To do", "Doing", "Done"} {
-			if err := b.apply("add", request{Text: column}); err != nil {
+			if err := b.apply(request{Action: "add", Text: column}); err != nil {
 				return err
 			}
 		}

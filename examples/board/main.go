@@ -4,7 +4,7 @@
 //	go run ./examples/board               # create or reopen a workspace, and press Invite
 //	go run ./examples/board -join TICKET  # on the other machine
 //
-// Read board.go, workspace.go, trash.go and tab.go for the use of package app. The rest is an ordinary local web server.
+// Read board.go, workspace.go and trash.go for the use of package app, and server.go for what the page may do.
 package main
 
 import (
@@ -61,8 +61,15 @@ func run(o app.Options) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("Open http://%s/#%s\n", listener.Addr(), id)
-	web := &http.Server{Handler: (&server{app: a}).handler()}
+
+	token, err := app.StoredToken(filepath.Join(*dir, "page.token"))
+	if err != nil {
+		return err
+	}
+	pages := handler(a, token)
+	defer pages.Close()
+	fmt.Printf("Open http://%s/?token=%s#%s\n", listener.Addr(), token, id)
+	web := &http.Server{Handler: pages}
 	context.AfterFunc(ctx, func() { web.Close() })
 	if err := web.Serve(listener); ctx.Err() == nil {
 		return err

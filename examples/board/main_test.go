@@ -2,15 +2,20 @@ package main
 
 import (
 	"bufio"
+	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/gorilla/websocket"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
@@ -30,6 +35,8 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 }
+
+type object = map[string]any
 
 type process struct {
 	t       *testing.T
@@ -80,34 +87,81 @@ func (p *process) request(method, path, body string, headers ...string) *http.Re
 	return response
 }
 
-type item struct {
-	ID    string
-	Value struct{ Files []struct{ ID string } }
+// A socket is a tab without a browser.
+type socket struct {
+	t      *testing.T
+	conn   *websocket.Conn
+	editor string
+	id     int
 }
 
-// open opens a tab, and returns the path of its calls, the board's ID and its items.
-func (p *process) open(board string) (tab, id string, items []item) {
-	p.t.Helper()
-	var first struct {
-		Tab, ID  string
-		Snapshot struct{ Value struct{ Items []item } }
-	}
-	must.Succeed(p.t, json.NewDecoder(p.request("POST", "/events?board="+board, "").Body).Decode(&first))
-	return "/tabs/" + first.Tab, first.ID, first.Snapshot.Value.Items
+func (p *process) connect() *socket {
+	conn, _, err := new(websocket.Dialer).DialContext(p.t.Context(), "ws://"+p.url.Host+"/p2pnode/socket?"+p.url.RawQuery, nil)
+	must.Succeed(p.t, err)
+	p.t.Cleanup(func() { conn.Close() })
+	return &socket{t: p.t, conn: conn, editor: rand.Text()}
 }
+
+// ask reads the first reply to a request into value.
+func (s *socket) ask(op, name string, args object, value any) error {
+	s.t.Helper()
+	s.id++
+	must.Succeed(s.t, s.conn.WriteJSON(object{"id": s.id, "op": op, "name": name, "editor": s.editor, "args": args}))
+	for {
+		var reply struct {
+			ID    int
+			Value json.RawMessage
+			Error *struct{ Message string }
+		}
+		must.Succeed(s.t, s.conn.ReadJSON(&reply))
+		if reply.ID == s.id && reply.Error != nil {
+			return errors.New(reply.Error.Message)
+		}
+		if reply.ID == s.id {
+			return json.Unmarshal(reply.Value, value)
+		}
+	}
+}
+
+// call returns a call's result if that is a string.
+func (p *process) call(name, board, text string) (string, error) {
+	var result any
+	err := p.connect().ask("call", name, object{"board": board, "text": text}, &result)
+	s, _ := result.(string)
+	return s, err
+}
+
+type item struct {
+	ID    string
+	Value struct {
+		Files []struct{ Value struct{ Attachment string } }
+	}
+}
+
+// open opens a tab, and returns it with the board's ID and its items.
+func (p *process) open(board string) (tab *socket, id string, items []item) {
+	p.t.Helper()
+	tab = p.connect()
+	var opened struct{ ID string }
+	must.Succeed(p.t, tab.ask("open", board, nil, &opened))
+	var answer struct{ Value struct{ Items []item } }
+	must.Succeed(p.t, tab.ask("exchange", "", object{"wantValue": true}, &answer))
+	return tab, opened.ID, answer.Value.Items
+}
+
+func (s *socket) files() string { return "/p2pnode/files/" + s.editor }
 
 func TestJoinByFlagAndReopen(t *testing.T) {
 	ann := start(t, t.TempDir())
-	tab, id, _ := ann.open("")
-	var ticket string
-	must.Succeed(t, json.NewDecoder(ann.request("POST", tab+"/invite", "{}").Body).Decode(&ticket))
+	_, id, _ := ann.open("")
+	ticket := must.Get(ann.call("invite", id, ""))
 	bob := start(t, t.TempDir(), "-join", ticket)
 	if !strings.Contains(ann.printed, "recovery key") || bob.printed != "" || bob.url.Fragment != id {
 		t.Errorf("the creator has printed %q, and the joiner %q and %s", ann.printed, bob.printed, bob.url)
 	}
-	tab, _, _ = bob.open("")
-	if answer, _ := io.ReadAll(bob.request("POST", tab+"/invite", "{}").Body); !strings.Contains(string(answer), "creator") {
-		t.Errorf("a guest invites: %s", answer)
+	bob.open("")
+	if _, err := bob.call("invite", id, ""); err == nil || !strings.Contains(err.Error(), "creator") {
+		t.Errorf("a guest invites: %v", err)
 	}
 	ann.kill()
 	bob.kill()
@@ -121,9 +175,11 @@ func TestJoinByFlagAndReopen(t *testing.T) {
 
 func TestDeleteRestoreAndLeave(t *testing.T) {
 	call := func(p *process, board, action, text string) (answer string, ok bool) {
-		tab, _, _ := p.open(board)
-		response := p.request("POST", tab+"/"+action, fmt.Sprintf(`{"text": %q}`, text))
-		return strings.Trim(string(must.Get(io.ReadAll(response.Body))), "\"\n"), response.StatusCode == http.StatusOK
+		answer, err := p.call(action, board, text)
+		if err != nil {
+			return err.Error(), false
+		}
+		return answer, true
 	}
 	ann := start(t, t.TempDir())
 	_, first, _ := ann.open("")
@@ -171,7 +227,7 @@ func TestSingleBoardIsCopiedIntoAWorkspace(t *testing.T) {
 	if len(items) != 1 {
 		t.Fatalf("the copy has %d items", len(items))
 	}
-	if got, _ := io.ReadAll(p.request("GET", tab+"/files/"+items[0].ID+"/"+items[0].Value.Files[0].ID, "").Body); string(got) != "content" {
+	if got, _ := io.ReadAll(p.request("GET", tab.files()+"/"+items[0].Value.Files[0].Value.Attachment, "").Body); string(got) != "content" {
 		t.Errorf("its attachment is %q", got)
 	}
 }
@@ -186,24 +242,35 @@ func TestServerRefusals(t *testing.T) {
 	}{
 		{200, "GET", "/", "", []string{"Host", "localhost:" + p.url.Port()}},
 		{403, "GET", "/", "", []string{"Host", "board.example:" + p.url.Port()}},
-		{403, "POST", tab + "/invite", "{}", []string{"Origin", "http://board.example"}},
-		{403, "POST", "/events", "", []string{"Sec-Fetch-Site", "same-site"}},
-		{404, "GET", "/events", "", nil},
-		{409, "POST", "/tabs/closed/invite", "{}", nil},
-		{409, "POST", tab + "/title", `{"base": "junk"}`, nil},
-		{400, "POST", tab + "/title", "junk", nil},
-		{400, "POST", tab + "/junk", "{}", nil},
-		{400, "POST", tab + "/type", `{"splices": [{"pos": 9, "text": "x"}]}`, nil},
-		{400, "POST", tab + "/join", `{"text": "junk"}`, nil},
-		{400, "GET", tab + "/files/no/such", "", nil},
-		{200, "POST", tab + "/attach?name=x.html&card=" + items[0].ID, "<script>alert(1)</script>", nil},
+		{403, "POST", tab.files(), "x", []string{"Origin", "http://board.example"}},
+		{403, "GET", "/p2pnode/socket?" + p.url.RawQuery, "", []string{"Sec-Fetch-Site", "same-site"}},
+		{401, "GET", "/p2pnode/socket", "", nil},
+		{403, "POST", "/p2pnode/files/closed", "x", nil},
+		{400, "GET", tab.files() + "/junk", "", nil},
+		{400, "POST", tab.files() + "?args=junk", "x", nil},
+		{200, "POST", tab.files() + "?name=x.html&args=" + url.QueryEscape(strconv.Quote(items[0].ID)), "<script>alert(1)</script>", nil},
 	} {
 		if got := p.request(c.method, c.path, c.body, c.headers...).StatusCode; got != c.want {
 			t.Errorf("%s %s %s %v: status %d, want %d", c.method, c.path, c.body, c.headers, got, c.want)
 		}
 	}
+	for i, exchange := range []object{
+		{"action": "edit", "name": "apply", "args": object{"action": "title"}, "base": "junk"},
+		{"action": "edit", "name": "apply", "args": "junk"},
+		{"action": "edit", "name": "apply", "args": object{"action": "junk"}},
+		{"texts": []object{{"path": []string{"title"}}}},
+	} {
+		exchange["seq"] = i + 1
+		if tab.ask("exchange", "", exchange, new(any)) == nil {
+			t.Errorf("%v is not refused", exchange)
+		}
+	}
+	if _, err := p.call("join", "", "junk"); err == nil {
+		t.Error("a malformed ticket is not refused")
+	}
+
 	_, _, items = p.open("")
-	header := p.request("GET", tab+"/files/"+items[0].ID+"/"+items[0].Value.Files[0].ID, "").Header
+	header := p.request("GET", tab.files()+"/"+items[0].Value.Files[0].Value.Attachment, "").Header
 	for name, want := range map[string]string{
 		"Content-Type": "application/octet-stream", "Content-Disposition": "attachment",
 		"X-Content-Type-Options": "nosniff", "Content-Security-Policy": "sandbox; default-src 'none'",

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/rand"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,14 +46,15 @@ func (u *user) behind(passage string) {
 	u.Eval(`notes.selectionStart = notes.selectionEnd`)
 }
 
-// intercept runs JavaScript in place of the request for the next typing. Its function send sends the request.
+// intercept runs JavaScript in place of the request for the next typing, which is message on socket. Its function send
+// sends a message.
 func (u *user) intercept(code string) {
 	u.Eval(`{
-		const real = fetch;
-		window.fetch = async (url, options) => {
-			const send = () => real(url, options);
-			if (!url.endsWith("/type")) return send();
-			window.fetch = real;
+		const real = WebSocket.prototype.send;
+		WebSocket.prototype.send = async function (message) {
+			const [socket, send] = [this, (text = message) => real.call(this, text)];
+			if (JSON.parse(message).args?.action !== "type") return send();
+			WebSocket.prototype.send = real;
 			` + code + `
 		};
 	}`)
@@ -77,6 +77,7 @@ func (p pair) reset(text string) {
 	p.ann.Eval(`notes.focus(); notes.select()`)
 	p.ann.Write(text)
 	p.see("notes.value", text)
+	p.ann.See(`$("#status").dataset.state === "saving"`, false)
 }
 
 // TestTwoPeople is one story, since a browser is slow to start.
@@ -88,7 +89,7 @@ func TestTwoPeople(t *testing.T) {
 		name string
 		run  func()
 	}{
-		{"invite", p.invite}, {"cards", p.cards}, {"partition", p.partition}, {"markup", p.markup}, {"deltas", p.deltas},
+		{"invite", p.invite}, {"cards", p.cards}, {"partition", p.partition}, {"markup", p.markup},
 		{"typing", p.typing}, {"in flight", p.inFlight}, {"IME", p.compose}, {"undo", p.undo}, {"failures", p.failures},
 		{"kill", p.kill}, {"boards", p.boards}, {"trash", p.trash}, {"members", p.members}, {"paste", p.paste},
 	} {
@@ -224,25 +225,6 @@ func (p pair) markup() {
 	p.see(`[!!card("`+markup+`"), all("main img").length]`, []any{true, 0})
 }
 
-// deltas checks the laws of delta.js on random edits.
-func (p pair) deltas() {
-	p.ann.Eval(`import("./delta.js").then(({ apply, compose, diff, realign, splice, splices, transform }) => {
-		let seed = 1;
-		const random = (n) => (seed = (seed * 48271) % 2147483647) % n;
-		const word = (n) => Array.from({ length: random(n) }, () => ["a", "b", "c", "🙂", "🙃"][random(5)]).join("");
-		const edit = (text) => [1, 2, 3].reduce((delta) => {
-			const points = [...apply(text, delta)], at = random(points.length + 1);
-			return compose(delta, splice(points.slice(0, at).join("").length, points.slice(at, at + random(4)).join("").length, word(4)));
-		}, []);
-		const replay = (text, delta) => splices(delta).reduce((t, s) => (t.slice(0, s.pos) + s.text + t.slice(s.pos + s.len)).toWellFormed(), text);
-		for (let i = 0; i < 3000; i++) {
-			const text = word(40), a = edit(text), b = edit(text), [x, y] = [apply(text, a), apply(text, b)], [a2, b2] = transform(a, b);
-			const laws = [apply(x, b2) === apply(y, a2), replay(text, compose(a, b2)) === apply(x, b2), replay(x, diff(x, y)) === y, replay(x, realign(text, a, b)) === y];
-			if (laws.includes(false)) throw JSON.stringify({ laws, text, a, b });
-		}
-	})`)
-}
-
 // typing has both type and correct at full speed, with neighbouring carets.
 func (p pair) typing() {
 	p.reset("<|>")
@@ -266,9 +248,9 @@ func (p pair) typing() {
 // inFlight lets Bob's edit overtake the first of Ann's keystrokes, at the same place.
 func (p pair) inFlight() {
 	for _, c := range []struct{ ann, bob, between, want string }{
-		{"", "", "(xMNB)", "(xMNOB)"},
-		{"", "x", "(BMN)", "(MNOB)"},
-		{"x", "", "(MNB)", "(MNOB)"},
+		{"", "", "(xMN)", "(xMNOB)"},
+		{"", "x", "(xMN)", "(BMNO)"},
+		{"x", "", "(MN)", "(MNOB)"},
 	} {
 		p.reset("(x)")
 		p.ann.intercept(`await new Promise((go) => (window.release = go)); return send();`)
@@ -280,6 +262,7 @@ func (p pair) inFlight() {
 		p.ann.Write("M")
 		p.ann.Write("N")
 		p.bob.Write("B")
+		p.bob.status("synced") // Ann's device has it, and her page shows it with the answer
 		p.ann.See("notes.value", c.between)
 		p.ann.Eval("release()")
 		p.bob.See(`notes.value.includes("N")`, true)
@@ -323,16 +306,18 @@ func (p pair) undo() {
 // failures loses a request, loses an answer, and refuses an edit.
 func (p pair) failures() {
 	p.reset("0")
-	for i, code := range []string{`throw new TypeError()`, `await send(); throw new TypeError()`} {
+	for i, code := range []string{`socket.close()`, `socket.onmessage = ({data}) => JSON.parse(data).done && socket.close(); send()`} {
 		p.ann.intercept(code)
 		p.ann.Write(fmt.Sprint(i + 1))
 		p.ann.Write("-")
 		p.see("notes.value", "01-2-"[:3+2*i])
 		p.ann.status("synced")
 	}
-	p.ann.intercept(`return new Response("disk full", {status: 400})`)
+	p.ann.intercept(`const {id} = await JSON.parse(message); // an answer comes later than its request
+		socket.onmessage({data: JSON.stringify({id, done: true, error: {code: "refused", message: "disk full"}})})`)
 	p.ann.Write("3")
-	p.ann.See(`[notes.value, $("#toast span").innerText]`, []string{"01-2-", "The edit was not saved: disk full"})
+	p.ann.See(`[notes.value, $("#toast span").innerText]`, []string{"01-2-3", "The edit was not saved: disk full"})
+	p.bob.See("notes.value", "01-2-3") // it is tried again
 	p.ann.click(`$("#toast button")`)
 }
 
@@ -414,11 +399,8 @@ func (p pair) members() {
 	bob.See(`$("#removed").hidden`, false)
 	bob.Look("removed")
 
-	tab, _, _ := ann.process.open("")
-	ticket, err := io.ReadAll(ann.process.request("POST", tab+"/invite", "{}").Body)
-	must.Succeed(p.t, err)
-	tab, _, _ = bob.process.open("")
-	bob.process.request("POST", tab+"/join", `{"text": `+string(ticket)+`}`)
+	board := ann.Eval("location.hash.slice(1)").(string)
+	must.Get(bob.process.call("join", board, must.Get(ann.process.call("invite", board, ""))))
 	bob.See(names, []string{"Ann", "Bob (you)"})
 	bob.See(`$("#removed").hidden`, true)
 	p.see(`all("#others .avatar").length`, 1)
@@ -442,7 +424,7 @@ func (p pair) paste() {
 
 func (p pair) leave() {
 	ann, bob := p.ann, p.bob
-	bob.load("Page.navigate", object{"url": "http://" + bob.process.url.Host})
+	bob.load("Page.navigate", object{"url": "http://" + bob.process.url.Host + "/?" + bob.process.url.RawQuery})
 	bob.Eval(`$("#name-dialog").close()`)
 	bob.status("synced") // the page has its tab, and nothing is left to deliver
 

@@ -1,15 +1,13 @@
 package main
 
 import (
-	"crypto/rand"
+	"context"
 	"embed"
 	"encoding/json"
 	"errors"
 	"io/fs"
-	"net"
-	"net/http"
+	"maps"
 	"sync"
-	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
@@ -17,117 +15,142 @@ import (
 //go:embed page
 var page embed.FS
 
-// A server connects the pages in this machine's browser to the app.
-type server struct {
-	app  *app.App
-	tabs sync.Map // *tab by ID, while its event stream is open
-
-	beginning sync.Mutex // held while a first board is added, so that two tabs do not add one each
-}
-
-func (s *server) handler() http.Handler {
+// handler offers the boards of this device to the pages in its browser.
+func handler(a *app.App, token string) *app.Handler {
 	files, _ := fs.Sub(page, "page") // the name is valid
-	mux := http.NewServeMux()
-	mux.Handle("GET /", http.FileServerFS(files))
-	mux.HandleFunc("POST /events", s.events) // not GET, which other origins may send
-	mux.HandleFunc("GET /tabs/{tab}/files/{card}/{file}", s.download)
-	mux.HandleFunc("POST /tabs/{tab}/{action}", s.call)
-	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if host, _, _ := net.SplitHostPort(r.Host); host != "127.0.0.1" && host != "localhost" { // DNS rebinding
-			http.Error(w, "open the board at the address that it has printed", http.StatusForbidden)
-			return
+	var beginning sync.Mutex         // held while a first board is added, so that two tabs do not add one each
+	return app.NewHandler(app.HandlerOptions[Board]{
+		Token: token,
+		Files: files,
+		Open: func(ctx context.Context, id string) (*app.Doc[Board], error) {
+			beginning.Lock()
+			err := ensureBoard(ctx, a)
+			beginning.Unlock()
+			if err != nil {
+				return nil, err
+			}
+			return openBoard(ctx, a, id)
+		},
+		Texts:  []string{"notes"},
+		Edits:  map[string]app.PageEdit[Board]{"apply": app.EditOf((*Board).apply)},
+		Attach: (*Board).attach,
+		Calls:  calls(a),
+		Feeds: map[string]app.Feed{
+			"boards":     feed(a, tab.followBoards),
+			"trash":      feed(a, tab.followTrash),
+			"membership": feed(a, tab.followMembers),
+			"authors":    feed(a, tab.followAuthors),
+		},
+	})
+}
+
+// A tab is the board that a page shows, with its workspace, for one call or feed.
+type tab struct {
+	app   *app.App
+	space *app.Workspace
+	board string
+}
+
+// args are those of every call and feed.
+type args struct {
+	Board, Text string
+}
+
+func calls(a *app.App) map[string]app.Call {
+	inSpace := func(f func(ctx context.Context, t tab, text string) (any, error)) app.Call {
+		return app.CallOf(func(ctx context.Context, q args) (any, error) {
+			space, err := spaceOf(ctx, a, q.Board)
+			if err != nil {
+				return nil, err
+			}
+			defer space.Close()
+			return f(ctx, tab{a, space, q.Board}, q.Text)
+		})
+	}
+	return map[string]app.Call{
+		"places": func(ctx context.Context, _ json.RawMessage) (any, error) { return places(ctx, a) },
+		"join":   app.CallOf(func(ctx context.Context, q args) (string, error) { return join(ctx, a, q.Text) }),
+		"online": app.CallOf(func(_ context.Context, q struct{ Online bool }) (bool, error) {
+			a.SetOnline(q.Online)
+			return q.Online, nil
+		}),
+		"invite": inSpace(func(ctx context.Context, t tab, _ string) (any, error) {
+			ticket, err := t.space.Invite(ctx, app.Write)
+			if errors.Is(err, app.ErrRole) {
+				err = errors.New("only the workspace's creator can invite")
+			}
+			return ticket, err
+		}),
+		"name": inSpace(func(ctx context.Context, t tab, name string) (any, error) {
+			return nil, t.space.SetName(ctx, a.Device(), name)
+		}),
+		"remove": inSpace(func(ctx context.Context, t tab, member string) (any, error) {
+			return t.space.Remove(ctx, member, app.RemoveOptions{})
+		}),
+		"settle": inSpace(func(ctx context.Context, t tab, key string) (any, error) {
+			return t.space.Settle(ctx, app.SettleOptions{Key: key})
+		}),
+		"pending": inSpace(func(ctx context.Context, t tab, _ string) (any, error) { return t.space.Pending(ctx) }),
+		"leave":   inSpace(func(ctx context.Context, t tab, _ string) (any, error) { return leave(ctx, t.space) }),
+		"board": inSpace(func(ctx context.Context, t tab, title string) (any, error) {
+			return addBoard(ctx, t.space, titled(title))
+		}),
+		"delete-board":  inSpace(func(ctx context.Context, t tab, _ string) (any, error) { return t.deleteBoard(ctx) }),
+		"restore-board": inSpace(func(ctx context.Context, t tab, id string) (any, error) { return nil, t.space.Restore(ctx, id) }),
+	}
+}
+
+func feed(a *app.App, follow func(tab, context.Context, func(any)) error) app.Feed {
+	return func(ctx context.Context, data json.RawMessage, send func(any)) error {
+		var q args
+		if err := json.Unmarshal(data, &q); err != nil {
+			return err
 		}
-		w.Header().Set("Content-Security-Policy", "default-src 'self'; frame-ancestors 'none'")
-		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
-		w.Header().Set("X-Content-Type-Options", "nosniff")
-		mux.ServeHTTP(w, r)
-	}))
+		space, err := spaceOf(ctx, a, q.Board)
+		if err != nil {
+			return err
+		}
+		defer space.Close()
+		return follow(tab{a, space, q.Board}, ctx, send)
+	}
 }
 
-// events opens a tab, and streams its events as lines of JSON. The tab ends with the request.
-func (s *server) events(w http.ResponseWriter, r *http.Request) {
-	s.beginning.Lock()
-	err := ensureBoard(r.Context(), s.app)
-	s.beginning.Unlock()
-	if failed(w, err) {
-		return
+func (t tab) followMembers(ctx context.Context, send func(any)) error {
+	for membership, err := range t.space.WatchMembers(ctx) {
+		if err != nil {
+			return err
+		}
+		send(membership)
 	}
+	return nil
+}
 
-	space, doc, err := openBoard(r.Context(), s.app, r.FormValue("board"))
-	if failed(w, err) {
-		return
+// followAuthors sends the member who has added each item, or "" if that is not known. It comes from the signed commits,
+// since any writer could forge a field of the item.
+func (t tab) followAuthors(ctx context.Context, send func(any)) error {
+	doc, err := app.Load[Board](ctx, t.app, t.board)
+	if err != nil {
+		return err
 	}
-	defer space.Close()
 	defer doc.Close()
-	t := &tab{id: rand.Text(), app: s.app, space: space, doc: doc}
-	if t.session, err = app.Enter(r.Context(), doc, Person{}); err == nil {
-		defer t.session.Close()
-		t.id = t.session.ID()
-	} else if !errors.Is(err, app.ErrRole) && failed(w, err) {
-		return
-	}
-	t.editor = doc.Editor(app.EditorOptions{Origin: t.id})
-	s.tabs.Store(t.id, t)
-	defer s.tabs.Delete(t.id)
-	if err := t.follow(r.Context(), func(event object) { send(w, event) }); err != nil {
-		send(w, object{"error": err.Error()})
-	}
-}
 
-func (s *server) call(w http.ResponseWriter, r *http.Request) {
-	t, err := s.tab(r)
-	if failed(w, err) {
-		return
+	var known map[app.ID]string
+	for now, err := range doc.Watch(ctx) {
+		if err != nil {
+			return err
+		}
+		authors := make(map[app.ID]string)
+		for id := range now.Value.Items.All() {
+			authors[id] = known[id]
+			if known[id] == "" {
+				author, _ := doc.CreatedBy(ctx, now.Version, "items", string(id)) // the next change asks again
+				authors[id] = author.Member
+			}
+		}
+		if !maps.Equal(authors, known) {
+			send(authors)
+		}
+		known = authors
 	}
-	var answer any
-	var q request
-	if action := r.PathValue("action"); action == "attach" {
-		answer, err = t.attach(r.Context(), app.ID(r.URL.Query().Get("card")), r.URL.Query().Get("name"), r.Body)
-	} else if err = json.NewDecoder(r.Body).Decode(&q); err == nil {
-		answer, err = t.call(r.Context(), action, q)
-	}
-	if !failed(w, err) {
-		send(w, answer)
-	}
-}
-
-// download serves an attachment so that a browser saves it and never runs it.
-func (s *server) download(w http.ResponseWriter, r *http.Request) {
-	t, err := s.tab(r)
-	if failed(w, err) {
-		return
-	}
-	file, err := t.open(r.Context(), app.ID(r.PathValue("card")), app.ID(r.PathValue("file")))
-	if failed(w, err) {
-		return
-	}
-	defer file.Close()
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Content-Disposition", "attachment")
-	w.Header().Set("Content-Security-Policy", "sandbox; default-src 'none'")
-	http.ServeContent(w, r, "", time.Time{}, file)
-}
-
-func (s *server) tab(r *http.Request) (*tab, error) {
-	if t, ok := s.tabs.Load(r.PathValue("tab")); ok {
-		return t.(*tab), nil
-	}
-	return nil, app.ErrClosed
-}
-
-// send ignores errors: a broken connection ends the request's context.
-func send(w http.ResponseWriter, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(v)
-	_ = http.NewResponseController(w).Flush()
-}
-
-// failed answers with err, if there is one. After a conflict the page reads the board again and retries.
-func failed(w http.ResponseWriter, err error) bool {
-	if errors.Is(err, app.ErrVersion) || errors.Is(err, app.ErrClosed) {
-		http.Error(w, err.Error(), http.StatusConflict)
-	} else if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-	}
-	return err != nil
+	return nil
 }

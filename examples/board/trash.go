@@ -13,7 +13,7 @@ type deleted struct {
 }
 
 // trash returns the workspace's deleted boards.
-func (t *tab) trash(ctx context.Context) ([]deleted, error) {
+func (t tab) trash(ctx context.Context) ([]deleted, error) {
 	docs, err := t.space.Trash(ctx)
 	list := []deleted{}
 	for _, d := range docs {
@@ -24,26 +24,29 @@ func (t *tab) trash(ctx context.Context) ([]deleted, error) {
 }
 
 // followTrash sends the trash, until ctx ends.
-func (t *tab) followTrash(ctx context.Context, send func(object)) {
+func (t tab) followTrash(ctx context.Context, send func(any)) error {
 	for changed, err := range t.space.Watch(ctx) {
 		if err != nil || changed.ID != t.space.ID() {
 			continue
 		}
-		if trash, err := t.trash(ctx); err == nil { // or else the tab's board fails too
-			send(object{"trash": trash})
+		trash, err := t.trash(ctx)
+		if err != nil {
+			return err
 		}
+		send(trash)
 	}
+	return nil
 }
 
 // deleteBoard moves the tab's board into the trash, and returns another one to show.
-func (t *tab) deleteBoard(ctx context.Context) (next string, err error) {
+func (t tab) deleteBoard(ctx context.Context) (next string, err error) {
 	docs, err := t.space.Docs(ctx)
 	if err != nil {
 		return "", err
 	}
 	for _, d := range docs {
-		if d.ID != t.doc.ID() {
-			return d.ID, t.space.Delete(ctx, t.doc.ID())
+		if d.ID != t.board {
+			return d.ID, t.space.Delete(ctx, t.board)
 		}
 	}
 	return "", errors.New("it is the only one; add another first")

@@ -127,24 +127,43 @@ func places(ctx context.Context, a *app.App) (list []place, err error) {
 }
 
 // openBoard opens the board with an ID, or else the first one. It fetches a board that has not arrived yet.
-func openBoard(ctx context.Context, a *app.App, id string) (*app.Workspace, *app.Doc[Board], error) {
+func openBoard(ctx context.Context, a *app.App, id string) (*app.Doc[Board], error) {
 	list, err := places(ctx, a)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if len(list) == 0 {
-		return nil, nil, app.ErrUnknown
+		return nil, app.ErrUnknown
 	}
 	at := list[max(0, slices.IndexFunc(list, func(p place) bool { return p.Board == id }))]
 	space, err := a.Workspace(ctx, at.Space)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	doc, err := app.LoadIn[Board](ctx, space, at.Board)
+	defer space.Close()
+	return app.LoadIn[Board](ctx, space, at.Board)
+}
+
+// spaceOf opens the workspace that has a board, perhaps in its trash.
+func spaceOf(ctx context.Context, a *app.App, board string) (*app.Workspace, error) {
+	names, err := a.Workspaces(ctx)
 	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		space, err := a.Workspace(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		docs, _ := space.Docs(ctx) // a workspace that fails does not have it
+		trash, _ := space.Trash(ctx)
+		if slices.ContainsFunc(docs, func(d app.WorkspaceDoc) bool { return d.ID == board }) ||
+			slices.ContainsFunc(trash, func(d app.DeletedDoc) bool { return d.ID == board }) {
+			return space, nil
+		}
 		space.Close()
 	}
-	return space, doc, err
+	return nil, errors.New("this board is no longer on this device; reload the page")
 }
 
 // read returns a board that is on this device.
@@ -165,18 +184,19 @@ type listed struct {
 }
 
 // followBoards sends the workspace's boards, sorted by title, until ctx ends. A view has them, so none is loaded.
-func (t *tab) followBoards(ctx context.Context, send func(object)) {
+func (t tab) followBoards(ctx context.Context, send func(any)) error {
 	boards, err := app.OpenView(t.space, "boards", func(p app.Page[Board], add func(listed, ...any)) {
 		add(listed{p.Value.Title, p.Edited.Time}, strings.ToLower(p.Value.Title))
 	}, app.ViewOptions{})
 	if err != nil {
-		return // the tab's board fails too
+		return err
 	}
 	defer boards.Close()
 
 	for list, err := range boards.Watch(ctx, app.Range{}) {
 		if err == nil && !list.Partial {
-			send(object{"boards": list.Rows})
+			send(list.Rows)
 		}
 	}
+	return nil
 }

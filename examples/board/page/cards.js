@@ -14,7 +14,7 @@ export class Cards {
 
   constructor(connection) {
     this.connection = connection;
-    connection.on("board", ({ items }) => this.#draw(items));
+    connection.on("value", ({ items }) => this.#draw(items));
     $("#board").addEventListener("click", (event) => this.#click(event));
     $("#board").addEventListener("keydown", (event) => this.#key(event));
     $("#board").addEventListener("submit", (event) => this.#add(event));

@@ -42,13 +42,11 @@ function enableInvite(connection) {
 }
 
 function enableBoards(connection) {
-  let boards = [];
-  connection.on("snapshot", (event) => {
-    boards = event.places.map((place) => place.Board);
-    localStorage.board = event.id;
-    history.replaceState(null, "", `#${event.id}`);
+  connection.on("id", (id) => {
+    localStorage.board = id;
+    history.replaceState(null, "", `#${id}`);
   });
-  connection.on("board", ({ title }) => localStorage.setItem(`title ${connection.board}`, title.slice(0, 100)));
+  connection.on("value", ({ title }) => localStorage.setItem(`title ${connection.board}`, title.slice(0, 100)));
   addEventListener("hashchange", async () => {
     if (connection.uploading) {
       toast("The other board opens when the attachments are saved.");
@@ -59,14 +57,15 @@ function enableBoards(connection) {
     location.reload();
   });
 
-  $("#boards").onclick = () => {
-    const links = boards.map((id) => {
+  $("#boards").onclick = async () => {
+    $("#join-error").textContent = "";
+    $("#boards-dialog").showModal();
+    const places = await connection.call("places").catch(() => null); // the page says that it is not connected
+    const links = (places ?? []).map(({ Board: id }) => {
       const title = localStorage.getItem(`title ${id}`) || `Board ${id.slice(-6)}`;
       return Object.assign(element("a", "", title), { href: `#${id}`, ariaCurrent: id === connection.board });
     });
     $("#board-list").replaceChildren(...links);
-    $("#join-error").textContent = "";
-    $("#boards-dialog").showModal();
   };
   $("#boards-dialog form").onsubmit = async (event) => {
     event.preventDefault();

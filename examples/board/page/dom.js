@@ -31,17 +31,3 @@ export function toast(text, error = false) {
   $("#toast").hidden = false;
   if (!error) toastTimer = setTimeout(() => ($("#toast").hidden = true), TOAST_TIME);
 }
-
-// serial returns a function that starts an async task. Calls during a run cause one more run.
-export function serial(task) {
-  let [running, again] = [false, false];
-  return async () => {
-    again = true;
-    if (running) return;
-    for (running = true; again; ) {
-      again = false;
-      await task().catch(() => {}); // the connection reports its own failure
-    }
-    running = false;
-  };
-}

@@ -14,13 +14,14 @@ export function drawFiles(connection, card, files) {
   arrange($(".files", card), files.map((file) => shown.get(file.id) ?? newRow(connection, card.dataset.id, file)));
 }
 
-function newRow(connection, card, { id, value: { name, size } }) {
+function newRow(connection, card, { id, value }) {
+  const { name, size } = value;
   const row = clone("file");
   row.dataset.file = id;
   $(".name", row).textContent = name || "file";
   $(".size", row).textContent = formatSize(size);
   $(".download", row).title = `Download ${name}`;
-  $(".download", row).onclick = () => download(row, connection.url(`files/${encodeURIComponent(card)}/${encodeURIComponent(id)}`), name);
+  $(".download", row).onclick = () => download(row, connection.doc.url(value), name);
   $(".detach", row).onclick = () => connection.edit(() => ({ action: "detach", id: card, file: id }));
   return row;
 }
@@ -29,8 +30,7 @@ export async function attach(connection, card, files) {
   card.ariaBusy = true;
   await connection.upload(async () => {
     for (const file of files) {
-      const query = new URLSearchParams({ card: card.dataset.id, name: file.name });
-      await connection.call(`attach?${query}`, file).catch((error) => toast(`“${file.name}” was not attached: ${error.message}`, true));
+      await connection.doc.attach(file, card.dataset.id, { undoable: true }).catch((error) => toast(`“${file.name}” was not attached: ${error.message}`, true));
     }
   });
   card.ariaBusy = false;

@@ -1,21 +1,21 @@
 // Assembles the page.
 
+import { bindTextarea } from "/p2pnode/client.js";
 import { Cards } from "./cards.js";
-import { Connection, Refusal } from "./connection.js";
+import { Connection, showRefusal } from "./connection.js";
 import { enableDialogs } from "./dialogs.js";
-import { $, toast } from "./dom.js";
+import { $ } from "./dom.js";
 import { enableDragging } from "./drag.js";
-import { Field } from "./field.js";
 import { showMembers } from "./members.js";
-import { Notes } from "./notes.js";
 import { People } from "./people.js";
 import { showStatus } from "./status.js";
 import { showTrash } from "./trash.js";
 import { Workspace } from "./workspace.js";
 
 const connection = new Connection();
-const notes = new Notes(connection, new Field($("#notes")));
-enableDialogs(connection, new People(connection, notes));
+const { doc } = connection;
+bindTextarea(doc, "notes", $("#notes"));
+enableDialogs(connection, new People(doc, $("#notes")));
 enableDragging(connection, new Cards(connection));
 new Workspace(connection);
 showStatus(connection);
@@ -24,16 +24,17 @@ showTrash(connection);
 enableTitle();
 enableUndo();
 
-connection.on("snapshot", () => ($("#notes").disabled = false));
-connection.on("error", (error) => toast(`The edit ${error instanceof Refusal ? "was not" : "may not have been"} saved: ${error.message}`, true));
+connection.on("id", () => ($("#notes").disabled = false));
+connection.on("error", (error) => {
+  if (error.code === "replaced") location.reload(); // the board is deleted, or the process has another folder now
+  else if (doc.get().connected) showRefusal(error);
+});
 $("#toast button").onclick = () => ($("#toast").hidden = true);
-addEventListener("beforeunload", (event) => (connection.busy || notes.unsaved) && event.preventDefault());
-connection.run();
 
 function enableTitle() {
   const input = $("#title");
   let shown = "";
-  connection.on("board", ({ title }) => {
+  connection.on("value", ({ title }) => {
     if (input.value === shown) input.value = title; // or else it is being edited
     document.title = (shown = title) || "Board";
   });
@@ -47,24 +48,18 @@ function enableTitle() {
   };
 }
 
-// enableUndo replaces the browser's undo, which would revert others' edits too.
+// enableUndo offers the document's undo outside the notes too.
 function enableUndo() {
-  const revert = (action) => connection.edit(() => connection.history[action] > 0 && { action });
+  const revert = (action) => doc[action]().catch(showRefusal);
   for (const action of ["undo", "redo"]) {
     $(`#${action}`).onclick = () => revert(action);
-    connection.on("state", () => ($(`#${action}`).disabled = connection.history[action] === 0));
+    doc.subscribe((state) => ($(`#${action}`).disabled = state[action] === 0));
   }
   document.addEventListener("keydown", (event) => {
     const key = (event.ctrlKey || event.metaKey) && !event.altKey && !event.isComposing && event.key.toLowerCase();
-    const native = event.target.closest("dialog") || (event.target.value && event.target !== $("#notes"));
+    const native = event.target.closest("dialog") || event.target.value;
     if (native || (key !== "z" && key !== "y")) return;
     event.preventDefault();
     revert(key === "y" || event.shiftKey ? "redo" : "undo");
-  });
-  $("#notes").addEventListener("beforeinput", (event) => {
-    const action = { historyUndo: "undo", historyRedo: "redo" }[event.inputType];
-    if (!action) return;
-    event.preventDefault();
-    revert(action);
   });
 }

@@ -7,8 +7,8 @@ const OWNER = 4; // app.Owner
 
 export function showMembers(connection) {
   let role;
-  const publish = () => localStorage.name && connection.call("name", { text: localStorage.name }).catch(() => {}); // the next snapshot retries
-  connection.on("snapshot", publish);
+  const publish = () => localStorage.name && connection.call("name", { text: localStorage.name }).catch(() => {}); // the next connection retries
+  connection.on("connected", publish);
   $("#name-dialog").addEventListener("close", publish);
   $("#members").onclick = async () => {
     $("#members-dialog").showModal();
@@ -25,7 +25,7 @@ export function showMembers(connection) {
 
   $("#leave").onclick = leave;
 
-  connection.on("membership", ({ Members, Removed }) => {
+  connection.watch("membership", ({ Members, Removed }) => {
     role = Members.find((m) => m.Self)?.Role;
     $("#removed").hidden = !Removed;
     $("#leave").hidden = Removed || role === OWNER;
@@ -48,7 +48,7 @@ export function showMembers(connection) {
     return li;
   }
 
-  // The boards are deleted from this device, so the page's stream ends, and it reconnects to another board.
+  // The boards are deleted from this device, so the page's board closes, and another one opens.
   async function leave() {
     if (!confirm("Leave this workspace? Your edits stay with the others, and its boards are deleted from this device.")) return;
     $("#leave").disabled = true;

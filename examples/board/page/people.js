@@ -1,77 +1,59 @@
 // People shows who is here, with their cursors and the cards they are on, and publishes the same for this page.
 
-import { sleep } from "./connection.js";
-import { map } from "./delta.js";
-import { $, element, serial } from "./dom.js";
+import { $, element } from "./dom.js";
 
 const HUES = [255, 25, 150, 320, 65, 200, 290, 0];
-const PAUSE = 50; // ms between two updates of this page's presence
 const CURSOR_MAX = 200_000; // drawing a cursor lays out all text before it, which is too slow beyond this position
 
 export class People {
   #all = [];
-  #published = "";
   #drawn = "";
   #frame = 0;
 
-  constructor(connection, notes) {
-    Object.assign(this, { connection, notes, field: notes.field });
-    this.publish = serial(() => this.#publish());
-    connection.on("people", (list) => this.#receive(list));
-    connection.on("state", () => this.refresh());
-    notes.onSaved = (delta) => this.#all.forEach((p) => (p.selection = p.selection.map((pos) => map(pos, delta))));
-    this.field.onPaint = () => this.refresh();
-    this.field.area.addEventListener("scroll", () => this.#scroll());
+  constructor(doc, area) {
+    Object.assign(this, { doc, area });
+    doc.subscribe(() => this.#draw());
+    area.addEventListener("scroll", () => this.#scroll());
     for (const type of ["focusin", "focusout"]) document.addEventListener(type, () => this.refresh());
+    this.refresh();
   }
 
   get #others() {
-    return this.connection.tab ? this.#all.filter((p) => p.tab !== this.connection.tab && p.name) : [];
+    return this.#all.filter((p) => !p.self && p.name);
   }
 
   refresh() {
-    this.publish();
+    this.doc.setPresence({ name: localStorage.name || "Guest", focus: document.activeElement?.closest(".card")?.dataset.id });
+  }
+
+  #draw() {
     this.#frame ||= requestAnimationFrame(() => {
       this.#frame = 0;
+      this.#read(this.doc.get().people);
       this.#drawAvatars();
       this.#drawFocus();
-      if (this.field.current) this.#drawCursors();
+      this.#drawCursors();
     });
   }
 
-  async #publish() {
-    await sleep(PAUSE);
-    const { tab, version } = this.connection;
-    const active = document.activeElement;
-    if (!tab || (active === this.field.area && !this.field.current)) return;
-    const selection = active === this.field.area ? this.field.selection.map((pos) => this.notes.toSaved(pos)) : [];
-    const state = { text: localStorage.name || "Guest", id: active.closest(".card")?.dataset.id, selection };
-    const key = JSON.stringify([tab, state, selection.length && version]);
-    if (key === this.#published) return;
-    this.#published = key;
-    await this.connection.call("presence", state);
-  }
-
-  // receive gives each member a hue that is the same on all pages. A selection is null if it has arrived before its
-  // edit, and the previous one stays.
-  #receive(list) {
+  // read gives each member a hue that is the same on all pages.
+  #read(people) {
     const hues = new Map();
-    for (const member of new Set(list.map((p) => p.member).sort())) {
+    for (const member of new Set(people.map((p) => p.member).sort())) {
       const first = parseInt(member.slice(0, 4), 16) % HUES.length;
       const taken = [...hues.values()];
       hues.set(member, [...HUES.slice(first), ...HUES].find((hue) => !taken.includes(hue)) ?? HUES[first]);
     }
-    const previous = (tab) => this.#all.find((p) => p.tab === tab)?.selection ?? [];
-    this.#all = list.map((p) => ({
+    this.#all = people.map(({ state, ...p }) => ({
       ...p,
-      name: p.name.slice(0, 40),
+      name: typeof state?.name === "string" ? state.name.slice(0, 40) : "",
+      focus: state?.focus,
       hue: hues.get(p.member),
-      selection: p.selection?.slice(0, 2) ?? previous(p.tab),
     }));
   }
 
   #drawAvatars() {
-    const me = this.#all.find((p) => p.tab === this.connection.tab);
+    const me = this.#all.find((p) => p.self);
     const members = new Map(this.#others.filter((p) => p.member !== me?.member).map((p) => [p.member, p]));
     const key = JSON.stringify([localStorage.name, me?.hue, [...members.values()].map((p) => [p.name, p.hue])]);
     if (key === this.#drawn) return;
@@ -91,9 +73,9 @@ export class People {
 
   // drawCursors lays an invisible copy of the text over the textarea, once for each person.
   #drawCursors() {
-    const text = this.field.area.value;
+    const text = this.area.value;
     const layers = this.#others.flatMap((p) => {
-      const [anchor, head] = p.selection.map((pos) => this.notes.toField(pos));
+      const { anchor, head } = p.selection ?? {};
       const [start, end] = [Math.min(anchor, head), Math.max(anchor, head)];
       if (!(end <= CURSOR_MAX)) return [];
       const [layer, caret] = [tint(element("div", "layer"), p), element("span", "caret")];
@@ -111,7 +93,7 @@ export class People {
   }
 
   #scroll() {
-    $("#cursors").style.translate = `0 ${-this.field.area.scrollTop}px`;
+    $("#cursors").style.translate = `0 ${-this.area.scrollTop}px`;
   }
 }
 

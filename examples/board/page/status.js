@@ -1,10 +1,6 @@
 // The offline switch, and the indicator that says where this page's edits are.
 
-import { sleep } from "./connection.js";
-import { $, serial, setText, toast } from "./dom.js";
-
-const POLL = 2000; // ms; another tab may have used the switch
-const PAUSE = 200; // ms between two questions to the process
+import { $, setText, toast } from "./dom.js";
 
 const STATES = {
   lost: ["Not connected", "The board's program does not answer. New edits are only in this page."],
@@ -18,20 +14,19 @@ const STATES = {
 };
 
 export function showStatus(connection) {
-  let status = { online: true, members: 1 };
-  let edits = 0; // counts this device's changes, and snapshots, which may hold some
-  let confirmed = -1; // the count that another member has
-  let switches = 0;
+  const { client, doc } = connection;
+  let online = true;
   let removed = false;
 
   function state() {
-    if (!connection.tab) return "lost";
+    const { members = 1, delivered, files } = doc.sync.get() ?? {};
+    if (!doc.get().connected) return "lost";
     if (removed) return "removed";
-    if (connection.busy) return "saving";
-    if (!status.online) return "offline";
-    if (status.members < 2) return "alone";
-    if (confirmed !== edits) return "waiting";
-    return status.files ? "files" : "synced";
+    if (!doc.get().saved) return "saving";
+    if (!online) return "offline";
+    if (members < 2) return "alone";
+    if (!delivered) return "waiting";
+    return files ? "files" : "synced";
   }
 
   function draw() {
@@ -39,40 +34,26 @@ export function showStatus(connection) {
     $("#status").dataset.state = name;
     setText($("#status"), STATES[name][0]);
     $("#status").title = STATES[name][1];
-    $("#online").ariaChecked = status.online;
-    setText($("#online span"), status.online ? "Online" : "Offline");
+    $("#online").ariaChecked = online;
+    setText($("#online span"), online ? "Online" : "Offline");
     for (const id of ["#online", "#invite", "#boards"]) $(id).disabled = name === "lost";
     $("#lost").hidden = name !== "lost";
-    setText($("#problem"), connection.problem || "The board's program does not answer. Start it again.");
+    const advice = client.get().connection === "refused" ? "Open the address that the board's program has printed." : "The board's program does not answer. Start it again.";
+    setText($("#problem"), doc.get().error?.message ?? advice);
   }
 
-  const ask = serial(async () => {
-    if (!connection.tab) return;
-    const before = { edits, switches };
-    const answer = await connection.call("status");
-    if (before.switches === switches) status = answer;
-    if (answer.synced && answer.members > 1) confirmed = before.edits;
+  // Another tab may use the switch. A report that was under way when this one did repeats the old position.
+  let reported = true;
+  doc.sync.subscribe((sync) => {
+    if (sync && sync.online !== reported) online = reported = sync.online;
     draw();
-    await sleep(PAUSE);
   });
-
-  function changed(local) {
-    if (local) edits++;
-    ask();
-  }
-
-  connection.on("snapshot", () => changed(true));
-  connection.on("change", (change) => changed(change.local || !change.authors));
-  connection.on("membership", ({ Removed }) => (removed = Removed));
-  connection.on("state", draw);
-  setInterval(ask, POLL);
+  connection.watch("membership", ({ Removed }) => ((removed = Removed), draw()));
+  for (const store of [client, doc]) store.subscribe(draw);
   $("#online").onclick = async () => {
     try {
-      const online = await connection.call("online", { online: !status.online });
-      status = { ...status, online };
-      switches++;
+      online = await connection.call("online", { online: !online });
       draw();
-      ask();
     } catch (error) {
       toast(`The switch had no effect: ${error.message}`, true);
     }

@@ -13,7 +13,7 @@ export function showTrash(connection) {
   $("#trash").onclick = () => $("#trash-dialog").showModal();
   $("#deleted button").onclick = () => restore(connection.board);
 
-  connection.on("trash", (boards) => {
+  connection.watch("trash", (boards) => {
     const isDeleted = boards.some((board) => board.ID === connection.board);
     $("#deleted").hidden = !isDeleted;
     $("#delete-board").hidden = isDeleted;

@@ -12,8 +12,8 @@ export class Workspace {
   // It must be made after Cards, whose elements it fills in.
   constructor(connection) {
     this.connection = connection;
-    const on = (type, update) => connection.on(type, (detail) => (update(detail), this.#draw()));
-    on("board", ({ items }) => (this.#items = items));
+    const on = (feed, update) => connection.watch(feed, (value) => (update(value), this.#draw()));
+    connection.on("value", ({ items }) => ((this.#items = items), this.#draw()));
     on("boards", (rows) => {
       const isNews = ({ id, value }) => this.#listed && id !== connection.board && this.#listed.get(id)?.edited !== value.edited;
       for (const { id } of rows.filter(isNews)) this.#unread.add(id);
