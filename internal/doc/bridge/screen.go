@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -20,13 +21,14 @@ type screen struct {
 
 // An answer takes a screen to a version.
 type answer struct {
-	Version   string        `json:"version"`
-	Changes   []quill.Delta `json:"changes"`         // for each text
-	Value     any           `json:"value,omitempty"` // without those texts, and only if it has changed
-	People    []person      `json:"people"`
-	Undo      int           `json:"undo"`
-	Redo      int           `json:"redo"`
-	Selection *selection    `json:"selection,omitempty"` // that an undo or redo has restored
+	Version   string          `json:"version"`
+	Changes   []quill.Delta   `json:"changes"`           // for each text
+	Value     json.RawMessage `json:"value,omitempty"`   // without those texts, and only if it has changed
+	NoValue   string          `json:"noValue,omitempty"` // why it has no JSON, as after a peer has stored an infinity
+	People    []person        `json:"people"`
+	Undo      int             `json:"undo"`
+	Redo      int             `json:"redo"`
+	Selection *selection      `json:"selection,omitempty"` // that an undo or redo has restored
 }
 
 func (e *editor) screenOf(ctx context.Context, q exchange) (s screen, err error) {
@@ -93,7 +95,9 @@ func (e *editor) answer(ctx context.Context, q exchange, s screen, version strin
 	if e.doc.Value != nil {
 		rest := without(now.Root, s.paths)
 		if q.WantValue || !docvalue.Equal(without(s.base.Root, s.paths), rest) {
-			a.Value = e.doc.Value(rest)
+			if a.Value, err = json.Marshal(e.doc.Value(rest)); err != nil {
+				a.Value, a.NoValue = nil, fmt.Sprintf("show document: %v; change that value in the program", err)
+			}
 		}
 	}
 	return a, nil

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -159,6 +160,7 @@ func (s *socket) send(r reply) {
 	if err != nil {
 		data, _ = json.Marshal(reply{ID: r.ID, Done: true, Error: &failure{"send result: " + err.Error(), "lost"}}) // only strings
 	}
+	data = bytes.ToValidUTF8(data, []byte("\ufffd")) // a peer's raw JSON may be anything, and the browser would disconnect
 
 	s.writing.Lock()
 	defer s.writing.Unlock()

@@ -47,6 +47,8 @@ export class Doc {
   #uploads = 0;
   /** @type {unknown} */
   #presence = {};
+  /** @type {api.Failure | undefined} while the value is out of date */
+  #valueError;
   /** @type {(Omit<api.Person, "selection"> & { text?: Text, selection?: api.Selection })[]} at the version */
   #people = [];
 
@@ -163,6 +165,7 @@ export class Doc {
 
   /** @param {Step} step */
   async #command(step) {
+    if (this.#closing) throw failure("refused", `${step.action}: the document is closed; open it again`);
     if (this.#queue.length >= STEPS_MAX) throw failure("refused", `${step.action}: ${STEPS_MAX} edits are unsaved; wait for the program`);
     step.outcome = Promise.withResolvers();
     this.#queue.push(step);
@@ -309,7 +312,7 @@ export class Doc {
 
   /**
    * @param {Exchange} exchange
-   * @param {{ version: string, changes: api.Op[][], value?: unknown, undo: number, redo: number, selection?: Place,
+   * @param {{ version: string, changes: api.Op[][], value?: unknown, noValue?: string, undo: number, redo: number, selection?: Place,
    *   people: (Omit<api.Person, "selection"> & { selection?: Place })[] }} answer
    */
   #answered({ texts, step }, answer) {
@@ -343,7 +346,8 @@ export class Doc {
 
     this.#people = answer.people.map((person) => ({ ...person, text: person.selection && texts[person.selection.text] }));
     const { value = this.get().value, undo, redo } = answer;
-    const error = step || !typing ? undefined : this.get().error;
+    if (answer.value || answer.noValue) this.#valueError = answer.noValue ? failure("refused", answer.noValue) : undefined;
+    const error = step || !typing ? this.#valueError : this.get().error;
     this.#update({ id: this.#id, connected: this.#open, value, undo, redo, error, people: this.#shownPeople() });
     step?.outcome?.resolve();
   }

@@ -71,7 +71,7 @@ export interface DocState<T = any, P = any> {
   /** The document is loaded, and its edits reach the program. */
   connected: boolean;
   saved: boolean;
-  /** Why the document does not open, or its typing is refused. The typing is kept, and tried again. */
+  /** Why the document does not open, its value is out of date, or its typing is refused. Typing is kept, and tried again. */
   error?: Failure;
   /** The sessions that are present, this one among them. */
   people: Person<P>[];
