@@ -2,6 +2,7 @@ package bridge_test
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -21,6 +22,7 @@ type page struct {
 
 func (d *device) newPage(b *chromium.Browser) page {
 	p := page{b.NewWindow(), d}
+	p.Call("Emulation.setDeviceMetricsOverride", object{"width": 100, "height": 50, "deviceScaleFactor": 1, "mobile": false}) // drawing is most of the cost
 	p.Load("Page.navigate", object{"url": d.url + "/?token=" + token})
 	p.loaded()
 	return p
@@ -134,20 +136,27 @@ func TestClient(t *testing.T) {
 	stored("abcdef")
 	p.See("[errors.size, area.value]", []any{0, "abcdef"})
 
+	t.Log("a value without JSON does not stop the typing")
+	must.Get(d.doc.Update(t.Context(), func(n *Note) error { n.Ratio = math.Inf(1); return nil }))
+	p.See(`doc.get().error?.message.includes("Inf")`, true)
+	p.Write("g")
+	stored("abcdefg")
+	must.Get(d.doc.Update(t.Context(), func(n *Note) error { n.Ratio = 1; return nil }))
+	p.See(`[doc.get().error, doc.get().value.Ratio]`, []any{nil, 1})
+
 	t.Log("ten tabs save")
 	reset("")
-	tabs := []page{p}
-	for range 9 {
-		tabs = append(tabs, d.newPage(b))
+	p.Eval("void (window.tabs = [window])")
+	for range 9 { // the tabs that a page opens share its process, which is cheaper
+		p.Call("Runtime.evaluate", object{"expression": `tabs.push(open("/"))`, "userGesture": true})
 	}
-	for i, tab := range tabs {
-		tab.Eval(`doc.setPresence({ name: $1 })`, fmt.Sprint("<b>", i))
-		tab.Write(fmt.Sprint(i))
-	}
-	for _, tab := range tabs {
-		tab.saved()
-		tab.See(`[...area.value].sort().join("")`, "0123456789")
-	}
+	p.See("tabs.every((tab) => tab.doc?.get().connected)", true)
+	p.Eval(`tabs.forEach(({ doc, area, document }, i) => {
+		doc.setPresence({ name: "<b>" + i });
+		area.focus();
+		document.execCommand("insertText", false, String(i));
+	})`)
+	p.See(`tabs.every(({ client, area }) => client.get().saved && [...area.value].sort().join("") === "0123456789")`, true)
 	p.See(`[...document.querySelectorAll(".caret")].map((e) => e.textContent).sort().join("")`, "<b>1<b>2<b>3<b>4<b>5<b>6<b>7<b>8<b>9")
 
 	t.Log("a hostile presence")
@@ -155,15 +164,16 @@ func TestClient(t *testing.T) {
 		defer must.Get(app.Enter(t.Context(), d.doc, state)).Close()
 	}
 	p.See("doc.get().people.length", 12)
+	must.Succeed(t, d.doc.Replica().SetPresence(t.Context(), "bytes", []byte("{\"state\": \"\xff\"}")))
+	p.See(`doc.get().people.find((p) => p.session === "bytes")?.state`, "\ufffd")
 
 	t.Log("without the token, and from another origin")
-	stranger := tabs[1]
-	stranger.Load("Page.navigate", object{"url": d.url + "/?token=wrong"})
-	stranger.See("[client.get().connection, area.value]", []string{"refused", ""})
+	p.Load("Page.navigate", object{"url": d.url + "/?token=wrong"})
+	p.See("[client.get().connection, area.value]", []string{"refused", ""})
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<!doctype html>") }))
 	defer other.Close()
-	stranger.Load("Page.navigate", object{"url": other.URL})
-	if got := stranger.Eval(`new Promise((done) => Object.assign(new WebSocket($1), { onopen: () => done("open"), onclose: () => done("closed") }))`, d.socketURL()+"?token="+token); got != "closed" {
+	p.Load("Page.navigate", object{"url": other.URL})
+	if got := p.Eval(`new Promise((done) => Object.assign(new WebSocket($1), { onopen: () => done("open"), onclose: () => done("closed") }))`, d.socketURL()+"?token="+token); got != "closed" {
 		t.Errorf("another origin's socket is %v", got)
 	}
 }

@@ -24,6 +24,7 @@ const token = "secret"
 type Note struct {
 	Body, Fixed app.Text
 	Count       app.Counter
+	Ratio       float64
 	Files       app.List[app.Blob]
 }
 
@@ -69,7 +70,10 @@ func newDevice(t *testing.T, inviter *device) *device {
 
 // restart replaces the handler, and so forgets all that a process has in memory about its pages.
 func (d *device) restart() {
-	old := d.handler.Swap(app.NewHandler(app.HandlerOptions[Note]{
+	if old := d.handler.Load(); old != nil {
+		old.Close()
+	}
+	d.handler.Store(app.NewHandler(app.HandlerOptions[Note]{
 		Token: token,
 		Files: os.DirFS("testdata/page"),
 		Open: func(ctx context.Context, name string) (*app.Doc[Note], error) {
@@ -90,9 +94,6 @@ func (d *device) restart() {
 			return d.doc.Watch(ctx)
 		})},
 	}))
-	if old != nil {
-		old.Close()
-	}
 }
 
 func (d *device) read() Note { return must.Get(d.doc.Read(d.t.Context())).Value }

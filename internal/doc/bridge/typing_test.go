@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -8,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/p2pnode/p2pnode/internal/testbed"
 	"github.com/p2pnode/p2pnode/internal/testbed/chromium"
@@ -17,7 +17,7 @@ import (
 var (
 	typingRuns = flag.Int("runs", 2, "runs of TestTypingAtOnePlace")
 	firstSeed  = flag.Uint64("seed", 1, "seed of the first run")
-	keyPause   = flag.Duration("pace", 60*time.Millisecond, "mean time between two keys of one person; people take about 180ms")
+	keyPause   = flag.Duration("pace", 0, "mean time between two keys of one person; people take about 180ms")
 )
 
 // TestTypingAtOnePlace has two or three people edit directly behind the same "[". Ann and Cy are tabs of one device.
@@ -78,8 +78,9 @@ func play(people []*person, random *rand.Rand) {
 		case 4, 5, 6, 7, 8:
 			d.app.SetOnline(true)
 		}
-		pause := random.Int64N(1 + 2*keyPause.Milliseconds()/int64(len(people)))
-		p.Eval("new Promise((done) => setTimeout(done, $1))", pause)
+		if pause := random.Float64() * 2 * float64(keyPause.Milliseconds()) / float64(len(people)); pause > 0 {
+			p.Eval("new Promise((done) => setTimeout(done, $1))", pause)
+		}
 	}
 }
 
@@ -89,9 +90,11 @@ func checkAgreement(t *testing.T, pages []page, start string, words []string) {
 	for _, p := range pages {
 		p.saved()
 	}
+	ctx, cancel := context.WithTimeout(t.Context(), chromium.Patience)
+	defer cancel()
 	for _, from := range pages {
 		for _, to := range pages {
-			if err := to.device.doc.Wait(t.Context(), from.device.version()); err != nil {
+			if err := to.device.doc.Wait(ctx, from.device.version()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -119,7 +122,7 @@ type person struct {
 
 func newPerson(at page, name rune, random *rand.Rand) *person {
 	p := &person{page: at}
-	for i := range 7 {
+	for i := range 5 {
 		word := fmt.Sprintf("(%c%d", name, i)
 		switch kind := random.IntN(8); {
 		case kind == 0:

@@ -48,12 +48,13 @@ func TestAKeyNeverReplacesAPeersText(t *testing.T) {
 	arrive("Bob: 🙂 red !")
 	u.Press("Ctrl+z")
 	u.See(`document.querySelector("textarea").value`, "Bob: 🙂 red car")
+
+	typeInAnItem(t, u)
 }
 
-func TestTypingInAnItemAppliesToTheVersionThatWasShown(t *testing.T) {
-	testbed.Long(t)
-	u := newUser(t, 1280, "light")
-	doc := must.Get(must.Get(u.node.Docs()).CreatePublic(t.Context(), "notes"))
+// typeInAnItem checks that typing applies to the version that was shown, in a text of a list's item.
+func typeInAnItem(t *testing.T, u user) {
+	doc := must.Get(must.Get(u.node.Docs()).CreatePublic(t.Context(), "cards"))
 	insert := func(s string) {
 		must.Get(doc.Update(t.Context(), func(tx *crdt.Tx) error {
 			item := tx.Map("cards").Map("$list").Map("id")
@@ -63,7 +64,7 @@ func TestTypingInAnItemAppliesToTheVersionThatWasShown(t *testing.T) {
 		}))
 	}
 	insert("buy milk\n")
-	u.visit("documents")
+	u.enter(`#docs [data-key="`+doc.ID().String()+`"] button`, "")
 	u.see("textarea:not([readonly])", "buy milk")
 
 	u.tabTo("textarea")
