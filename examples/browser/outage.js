@@ -10,15 +10,19 @@ export class Unreachable extends Error {}
 
 export class Outage {
   #report;
-  #began; // undefined while the sender answers
+  /** @type {number | undefined} undefined while the sender answers */
+  #began;
   #pause = pauseMin;
 
-  // report is called with the cause of each failed attempt, and without one when the wait is over.
+  /** @param {(cause?: Error) => void} report gets the cause of each failed attempt, and none when the wait is over */
   constructor(report) {
     this.#report = report;
   }
 
-  // endure returns when the next attempt is due. It throws an error that no attempt can mend, or that has lasted too long.
+  /**
+   * Returns when the next attempt is due. It throws an error that no attempt can mend, or that has lasted too long.
+   * @param {unknown} error
+   */
   async endure(error) {
     this.#began ??= Date.now();
     if (!(error instanceof Unreachable) || Date.now() - this.#began > outageMax) {
