@@ -40,7 +40,7 @@ func (x *publicShelf) open(doc *Doc) (version, syncer.Syncer) {
 	r := x.replica
 	d := &publicDoc{Doc: doc}
 	d.stored.Init(r.set, stored.Entry{ID: d.id, Name: d.name}, d)
-	d.held = held.New(held.Options{Doc: d.id, Store: r.store, Logger: r.log, DocsLock: r.set.ListLock, Alive: d.stored.Alive, Redeem: d.redeemHeld})
+	d.held = held.New(held.Options{Doc: d.id, Store: r.store, Logger: r.log, DocsLock: &r.set.ListLock, Alive: d.stored.Alive, Redeem: d.redeemHeld})
 	d.carrier = carrier.New(&d.stored, &r.station)
 	d.topic = topicsync.New(x.topicOptions(), d.carrier, d.held)
 	d.carrier.Bind(d, d.topic)

@@ -44,7 +44,7 @@ type Book struct {
 // Open reads the book of the device self. The host may be nil.
 func Open(ctx context.Context, s *store.Store, h host.Host, self commit.Author) (*Book, error) {
 	entries, err := s.Addresses(ctx)
-	return &Book{store: s, host: h, self: self, writing: lock.New(), entries: entries}, err
+	return &Book{store: s, host: h, self: self, entries: entries}, err
 }
 
 // Current returns the addresses of a member's connection, or else those on record.

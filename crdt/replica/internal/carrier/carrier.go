@@ -15,7 +15,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/proven"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/station"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/stored"
@@ -32,7 +31,6 @@ type Route interface {
 
 // Doc carries the commits of one document. It is safe for concurrent use.
 type Doc struct {
-	id      commit.ID
 	stored  *stored.Doc
 	set     *stored.Set
 	station *station.Station
@@ -47,7 +45,7 @@ type Doc struct {
 
 // New returns the carrier of a document, which needs Bind before its first request.
 func New(doc *stored.Doc, at *station.Station) *Doc {
-	return &Doc{id: doc.ID(), stored: doc, set: doc.Set(), station: at}
+	return &Doc{stored: doc, set: doc.Set(), station: at}
 }
 
 // Bind adds the parts that depend on the document's version, and that are built on the carrier.
@@ -79,7 +77,7 @@ func (d *Doc) From(p peer.ID, signer ed25519.PrivateKey) Source {
 // Request sends a request about the document. It returns the status of the reply and the stream with the rest of it,
 // which the caller must release. For a private document a signer, unless nil, authorises it in place of the host's key.
 func (d *Doc) Request(ctx context.Context, signer ed25519.PrivateKey, to peer.ID, req wire.Request) (*stream.Stream, wire.Status, error) {
-	req.Topic, req.Proof = wire.Topic(d.id), wire.Proof(d.id, d.station.Host.ID(), to)
+	req.Topic, req.Proof = wire.Topic(d.stored.ID()), wire.Proof(d.stored.ID(), d.station.Host.ID(), to)
 	return d.route.SendRequest(ctx, signer, to, req)
 }
 
@@ -97,6 +95,6 @@ func (d *Doc) RequestOK(ctx context.Context, signer ed25519.PrivateKey, to peer.
 // proves it again.
 func (d *Doc) RecordPeer(ctx context.Context, p peer.ID) {
 	if err := d.syncer.Remember(ctx, peer.AddrInfo{ID: p}); err != nil && ctx.Err() == nil {
-		d.set.Log.Info("record peer of document", "doc", d.id, "peer", p, "err", err)
+		d.set.Log.Info("record peer of document", "doc", d.stored.ID(), "peer", p, "err", err)
 	}
 }

@@ -21,7 +21,7 @@ func (x Source) notePull(ctx context.Context, err error) {
 		return
 	}
 	if err == nil {
-		d.station.Contacts.Pulled(device, d.id)
+		d.station.Contacts.Pulled(device, d.stored.ID())
 		return
 	}
 
@@ -29,6 +29,6 @@ func (x Source) notePull(ctx context.Context, err error) {
 	isNormal := ctx.Err() != nil || d.stored.Alive() != nil || station.IsBusy(err) || station.IsDenied(err) || isOwnQuota
 	isCut := !d.station.Online() || errors.Is(err, network.ErrReset) || !redial.Connected(d.station.Host, x.from)
 	if !isNormal && !isCut {
-		d.station.Contacts.PullFailed(device, d.id, err)
+		d.station.Contacts.PullFailed(device, d.stored.ID(), err)
 	}
 }

@@ -52,7 +52,7 @@ func (x Source) Pull(ctx context.Context) (applied int, err error) {
 		})
 	})
 	if err != nil {
-		err = fmt.Errorf("pull %s from %s: %w", x.doc.id, x.from, err)
+		err = fmt.Errorf("pull %s from %s: %w", x.doc.stored.ID(), x.from, err)
 	}
 	x.notePull(ctx, err)
 	return applied, err
@@ -261,7 +261,7 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 	case len(report.Rejected) > 0:
 		return report.Rejected[0].Err
 	}
-	u.whole = u.whole || slices.ContainsFunc(s.Blocks, func(b block.Block) bool { return b.Cid() == u.doc.id.Cid() })
+	u.whole = u.whole || slices.ContainsFunc(s.Blocks, func(b block.Block) bool { return b.Cid() == u.doc.stored.ID().Cid() })
 	incomplete, err := stored.Query(ctx, u.doc.stored, func(st *stored.State) bool {
 		if u.doc.stored.Private() && st.Core.Compacted() && stored.Lacks(st.Core, s.Heads) { // version 1 excludes such a head
 			u.stranded = true
@@ -281,7 +281,7 @@ func (u *unpacker) apply(ctx context.Context, s wire.Section) error {
 func (u *unpacker) end(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, io.EOF) && u.refused != nil:
-		u.doc.set.Log.Warn("merge document", "doc", u.doc.id, "peer", u.from, "err", u.refused)
+		u.doc.set.Log.Warn("merge document", "doc", u.doc.stored.ID(), "peer", u.from, "err", u.refused)
 		return nil
 	case errors.Is(err, io.EOF) && u.stranded && !u.whole:
 		n, err := u.refetch(ctx)
@@ -308,7 +308,7 @@ func (u *unpacker) blame(f fault.Kind, err error) error {
 func (d *Doc) Fetch(ctx context.Context, signer ed25519.PrivateKey, from peer.AddrInfo) error {
 	d.proven.Add(from.ID)
 	if err := d.syncer.Remember(ctx, from); err != nil {
-		return fmt.Errorf("join document %s: %w", d.id, err)
+		return fmt.Errorf("join document %s: %w", d.stored.ID(), err)
 	}
 	x := Source{doc: d, from: from.ID, signer: signer}
 	pull := func() (bool, error) { return x.PullToEnd(ctx) }

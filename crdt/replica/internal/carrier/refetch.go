@@ -44,11 +44,11 @@ func (x Source) pullWhole(ctx context.Context, take func(wire.Section) (more boo
 // refetch absorbs a member's whole history, and returns the number of new commits.
 func (x Source) refetch(ctx context.Context) (int, error) {
 	b := &candidate.Candidate{Blocks: stored.NewBlockCache(x.doc.set.Store)}
-	b.Core = crdt.New(x.doc.id, x.doc.set.Author, b.Blocks)
+	b.Core = crdt.New(x.doc.stored.ID(), x.doc.set.Author, b.Blocks)
 	err := x.pullWhole(ctx, func(s wire.Section) (_ bool, err error) {
 		if s.Base != nil {
 			b.Base = s.Base
-			b.Core, err = crdt.Begin(x.doc.id, *s.Base, x.doc.set.Author, b.Blocks)
+			b.Core, err = crdt.Begin(x.doc.stored.ID(), *s.Base, x.doc.set.Author, b.Blocks)
 			return true, err
 		}
 		b.Size += packer.SizeOf(s)

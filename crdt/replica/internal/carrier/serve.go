@@ -74,7 +74,7 @@ func (d *Doc) Send(ctx context.Context, st *stream.Stream, to peer.ID, req wire.
 	if _, err := st.Write([]byte{byte(wire.OK)}); err != nil {
 		return err
 	}
-	p := packer.Packer{Store: d.set.Store, Doc: d.id, Key: d.set.Key, Live: d.liveHeads, Bundle: wire.NewBundleWriter(st)}
+	p := packer.Packer{Store: d.set.Store, Doc: d.stored.ID(), Key: d.set.Key, Live: d.liveHeads, Bundle: wire.NewBundleWriter(st)}
 	if x.base != nil {
 		if err := p.Bundle.Base(*x.base); err != nil {
 			return err

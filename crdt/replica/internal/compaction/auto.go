@@ -69,7 +69,7 @@ func (c *compactor) dropDue(ctx context.Context) {
 		return
 	}
 	for _, d := range c.docs.Listed() {
-		next, err := d.set.Store.Horizon(ctx, d.id)
+		next, err := d.set.Store.Horizon(ctx, d.stored.ID())
 		if ctx.Err() != nil {
 			return
 		}
@@ -100,7 +100,7 @@ func (c *compactor) nameIfLong(ctx context.Context, d *Doc) {
 
 // attempt takes a step for a document, unless that was tried recently.
 func (c *compactor) attempt(ctx context.Context, recent attempts, d *Doc, step func() error) {
-	if ctx.Err() != nil || time.Now().Before(recent[d.id]) {
+	if ctx.Err() != nil || time.Now().Before(recent[d.stored.ID()]) {
 		return
 	}
 	err := step()
@@ -111,9 +111,9 @@ func (c *compactor) attempt(ctx context.Context, recent attempts, d *Doc, step f
 	if errors.Is(err, errKeeper) { // the attempt has replayed nothing
 		rest = min(rest, duePeriod)
 	}
-	recent[d.id] = wallClock().Add(rest)
+	recent[d.stored.ID()] = wallClock().Add(rest)
 	if err != nil {
-		d.set.Log.Info("compact document automatically", "doc", d.id, "err", err)
+		d.set.Log.Info("compact document automatically", "doc", d.stored.ID(), "err", err)
 	}
 }
 

@@ -65,7 +65,7 @@ func (d *Doc) hearKeepers(ctx context.Context) error {
 		for i, keeper := range keepers {
 			d.horizon.hearings[keeper] = hearing{amendments: amendments, answered: failures[i] == nil}
 			if failures[i] != nil {
-				d.set.Log.Info("compaction waits for a keeper", "doc", d.id, "peer", roster.Peer(keeper), "err", failures[i])
+				d.set.Log.Info("compaction waits for a keeper", "doc", d.stored.ID(), "peer", roster.Peer(keeper), "err", failures[i])
 			}
 		}
 		return nil

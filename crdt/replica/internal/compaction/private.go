@@ -32,20 +32,19 @@ type Options struct {
 // Doc is the compaction of one private document. It is safe for concurrent use.
 type Doc struct {
 	o        Options
-	id       commit.ID
 	stored   *stored.Doc
 	set      *stored.Set
 	members  *membersync.Doc
 	isKeeper func() bool
 
-	wantsHorizon atomic.Bool // the last result of needsHorizon, which can be read without keeping the document loaded
-	horizon      horizonWatch
+	wantsHorizon atomic.Bool   // the last result of needsHorizon, which can be read without keeping the document loaded
+	horizon      *horizonWatch // nil until the document is first loaded
 }
 
 // New returns the compaction of a document. isKeeper reports whether this device stores it as its keeper.
 func New(o Options, d *membersync.Doc, isKeeper func() bool) *Doc {
 	doc := d.Stored()
-	return &Doc{o: o, id: doc.ID(), stored: doc, set: doc.Set(), members: d, isKeeper: isKeeper, horizon: horizonWatch{hearings: make(hearings)}}
+	return &Doc{o: o, stored: doc, set: doc.Set(), members: d, isKeeper: isKeeper}
 }
 
 // horizonWatch is a private document's progress towards compaction. The document's mu guards it.
@@ -175,7 +174,7 @@ func (d *Doc) writeAndPickHorizon(ctx context.Context, op stored.Operation, newe
 		return next, err
 	}
 	ctx = context.WithoutCancel(ctx)
-	saved, err := d.set.Store.Horizon(ctx, d.id)
+	saved, err := d.set.Store.Horizon(ctx, d.stored.ID())
 	if err != nil {
 		return next, err
 	}
@@ -193,7 +192,7 @@ func (d *Doc) writeAndPickHorizon(ctx context.Context, op stored.Operation, newe
 	}
 
 	// The zero horizon is stored too, or automatic compaction would keep loading the document.
-	return next, d.set.Store.PutHorizon(ctx, d.id, next)
+	return next, d.set.Store.PutHorizon(ctx, d.stored.ID(), next)
 }
 
 // hasHistory reports whether a horizon is in effect, and has commits before it.
@@ -247,7 +246,7 @@ func (d *Doc) dropWithMembersBase(ctx context.Context) (forgotten int, err error
 		var base *crdt.Base
 		err := d.members.Station().WithSlot(ctx, func() (err error) { base, err = d.members.Carrier().FetchBase(ctx, p); return err })
 		if err != nil {
-			d.set.Log.Info("fetch base of document", "doc", d.id, "peer", p, "err", err)
+			d.set.Log.Info("fetch base of document", "doc", d.stored.ID(), "peer", p, "err", err)
 		}
 		if base == nil {
 			continue
@@ -262,7 +261,10 @@ func (d *Doc) dropWithMembersBase(ctx context.Context) (forgotten int, err error
 // MaintainHorizonSoon schedules maintainHorizon if this node owes a vote, a horizon has newly taken effect, or a
 // keeper's compaction is due. It also tells automatic compaction of a long history. mu is held.
 func (d *Doc) MaintainHorizonSoon(s *stored.State) {
-	w, core := &d.horizon, s.Core
+	if d.horizon == nil {
+		d.horizon = &horizonWatch{hearings: make(hearings)}
+	}
+	w, core := d.horizon, s.Core
 	w.firstEnd = cmp.Or(w.firstEnd, s.Tip.End)
 	d.wantsHorizon.Store(d.o.Auto && d.needsHorizon(s))
 
@@ -295,6 +297,6 @@ func (d *Doc) maintainHorizon(ctx context.Context, mayCompact bool) {
 		}
 	}
 	if err != nil && ctx.Err() == nil && !d.stored.Forgotten() {
-		d.set.Log.Info("advance horizon of document", "doc", d.id, "err", err)
+		d.set.Log.Info("advance horizon of document", "doc", d.stored.ID(), "err", err)
 	}
 }

@@ -75,7 +75,7 @@ func (g *gauge) read(s *stored.State) SizeWarning {
 func (d *Doc) StatusOf(ctx context.Context, s *stored.State) (Status, error) {
 	status := Status{Keepers: d.horizon.hearings.silent(s.Core), SizeWarning: d.horizon.gauge.read(s)}
 	_, status.Awaited, _ = s.Core.Pending()
-	next, err := d.set.Store.Horizon(ctx, d.id)
+	next, err := d.set.Store.Horizon(ctx, d.stored.ID())
 	if hasHistory(s.Core, next.At) {
 		status.Due = next.Seen.Add(d.o.Wait)
 	}

@@ -101,7 +101,7 @@ const (
 
 // New returns the feed of the workspace with this index. It reads nothing.
 func New(index *stored.Doc, w Workspace) *Feed {
-	return &Feed{index: index, set: index.Set(), workspace: w, reading: lock.New()}
+	return &Feed{index: index, set: index.Set(), workspace: w}
 }
 
 // Index returns the workspace's index, with which its derived records are erased.

@@ -34,7 +34,7 @@ type Options struct {
 	Store  *store.Store
 	Logger *slog.Logger
 	// DocsLock is held while a document is added or forgotten.
-	DocsLock lock.Mutex
+	DocsLock *lock.Mutex
 	// Alive fails once the replica is closed or the document is forgotten.
 	Alive func() error
 	// Redeem presents a ticket to its issuer, and fetches the grant. refused means that the error is final.

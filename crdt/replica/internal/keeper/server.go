@@ -84,8 +84,8 @@ func OpenServer(ctx context.Context, o Options, p keep.Policy, docs Library, log
 	}
 	k := &Server{
 		o: o, self: commit.AuthorOf(o.Key), docs: docs, store: logs, ledger: ledger,
-		accounts: lock.New(), wake: make(chan struct{}, 1),
-		due: make(map[Copy]struct{}), unfinished: make(map[Copy]struct{}), backlogs: make(map[commit.ID]*backlog),
+		wake: make(chan struct{}, 1),
+		due:  make(map[Copy]struct{}), unfinished: make(map[Copy]struct{}), backlogs: make(map[commit.ID]*backlog),
 		fetches: make(map[commit.Author]int), requests: make(map[peer.ID]int),
 	}
 	for _, a := range ledger.Accounts() {

@@ -113,7 +113,7 @@ func Open(ctx context.Context, o Options) (*Device, error) {
 	all, err := o.Store.Links(ctx)
 	self := commit.AuthorOf(o.Key)
 	return &Device{
-		o: o, self: self, turn: lock.New(), wake: make(chan struct{}, 1),
+		o: o, self: self, wake: make(chan struct{}, 1),
 		own: all[self], all: all, touched: make(map[commit.ID]bool),
 	}, err
 }

@@ -110,7 +110,7 @@ func (d *Doc) recordRemoval(ctx context.Context, st *stream.Stream, from peer.ID
 	}
 
 	if d.mesh.NoteRemoval(amendment, by) {
-		d.set.Log.Warn("this device was removed from a document", "doc", d.id, "by", by)
+		d.set.Log.Warn("this device was removed from a document", "doc", d.stored.ID(), "by", by)
 		d.mesh.Mesh().SaveCatalog(ctx)
 		d.onRemoval(unseen)
 		d.set.NoteChanged()
@@ -199,7 +199,7 @@ func (d *Doc) IntroduceMember(ctx context.Context, p peer.AddrInfo) {
 		return
 	}
 	if err := d.Introduce(ctx, p); err != nil {
-		d.set.Log.Info("record peer of document", "doc", d.id, "peer", p.ID, "err", err)
+		d.set.Log.Info("record peer of document", "doc", d.stored.ID(), "peer", p.ID, "err", err)
 	}
 }
 

@@ -55,7 +55,7 @@ func (d *Doc) Deliver(ctx context.Context, keepers *keeper.Client, heads []commi
 		// Each round reads the members again, since they may have changed. Without any there is no receiver, unless a
 		// keeper is about to be added.
 		online, flipped := d.station.Switch.State()
-		awaitsKeeper := keepers.Adding(d.id)
+		awaitsKeeper := keepers.Adding(d.stored.ID())
 		circle, err := d.mesh.ReadCircle(ctx)
 		err = errors.Join(err, d.stored.CheckRemoved(), ctx.Err())
 		switch {
@@ -75,7 +75,7 @@ func (d *Doc) Deliver(ctx context.Context, keepers *keeper.Client, heads []commi
 				return nil
 			}
 			d.mesh.Mesh().DialSoon(circle)
-			keepers.CheckAllSoon(d.id, circle)
+			keepers.CheckAllSoon(d.stored.ID(), circle)
 			if awaitsKeeper {
 				keepers.HurryAll()
 			}
@@ -128,7 +128,7 @@ func (d *Doc) deliverTo(ctx context.Context, to peer.ID, heads []commit.ID) erro
 		return err
 	}
 	if err := d.pull(ctx, to); err != nil { // the member has the commits all the same
-		d.set.Log.Debug("pull after a delivery", "doc", d.id, "peer", to, "err", err)
+		d.set.Log.Debug("pull after a delivery", "doc", d.stored.ID(), "peer", to, "err", err)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func (d *Doc) push(ctx context.Context, to peer.ID, heads []commit.ID) error {
 	}
 	err := retry.Do(ctx, stream.Timeout, station.IsBusy, func() error { return redial.Across(ctx, d.station.Host, to, once) })
 	if err != nil {
-		return fmt.Errorf("push %s to %s: %w", d.id, to, err)
+		return fmt.Errorf("push %s to %s: %w", d.stored.ID(), to, err)
 	}
 	return nil
 }

@@ -27,7 +27,6 @@ type Team interface {
 
 // Doc is a private document among its members. It is safe for concurrent use.
 type Doc struct {
-	id        commit.ID
 	stored    *stored.Doc
 	set       *stored.Set
 	station   *station.Station
@@ -42,7 +41,7 @@ type Doc struct {
 func New(c *carrier.Doc, m *meshsync.Mesh, team Team, onRemoval func(proof []block.Block)) *Doc {
 	doc := c.Stored()
 	d := &Doc{
-		id: doc.ID(), stored: doc, set: doc.Set(), station: c.Station(), carrier: c, mesh: m.NewDoc(c),
+		stored: doc, set: doc.Set(), station: c.Station(), carrier: c, mesh: m.NewDoc(c),
 		team: team, onRemoval: onRemoval,
 	}
 	c.Bind(d, d.mesh)

@@ -28,7 +28,7 @@ const pullBrieflyTime = 2 * time.Second
 // Sync pulls and pushes now: see replica.Doc.Sync.
 func (d *Doc) Sync(ctx context.Context) error {
 	if err := d.stored.WhileOpen(ctx, d.syncReachable); err != nil {
-		return fmt.Errorf("sync %s: %w", d.id, err)
+		return fmt.Errorf("sync %s: %w", d.stored.ID(), err)
 	}
 	return nil
 }
@@ -112,7 +112,7 @@ func (d *Doc) SyncBriefly(ctx context.Context) bool {
 	defer cancel()
 	err := d.Sync(ctx)
 	if err != nil {
-		d.set.Log.Debug("sync briefly", "doc", d.id, "err", err)
+		d.set.Log.Debug("sync briefly", "doc", d.stored.ID(), "err", err)
 	}
 	return err == nil
 }

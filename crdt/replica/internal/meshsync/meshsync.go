@@ -115,7 +115,7 @@ type Doc struct {
 
 // NewDoc returns the sync of a document, which begins with [Doc.Add].
 func (m *Mesh) NewDoc(c *carrier.Doc) *Doc {
-	return &Doc{mesh: m, id: c.Stored().ID(), stored: c.Stored(), carrier: c, proven: c.Proven(), pulling: lock.New()}
+	return &Doc{mesh: m, id: c.Stored().ID(), stored: c.Stored(), carrier: c, proven: c.Proven()}
 }
 
 // Mesh returns the mesh of which the document is a part.

@@ -80,7 +80,7 @@ type server struct {
 
 // Serve answers requests about docs, each as one of calls, until stop is called. ctx ends the answers.
 func Serve(ctx context.Context, h host.Host, calls *lifetime.Lifetime, docs func() []Doc) (stop func()) {
-	x := &server{docs: docs, turn: lock.New()}
+	x := &server{docs: docs}
 	h.SetStreamHandler(recoveryProtocol, func(s network.Stream) {
 		ctx, admitted, err := calls.Admit(ctx)
 		if err == nil {

@@ -73,7 +73,7 @@ func (x *Set) join(f *feed.Feed, name, version string) (*table, error) {
 	key := tableKey{f, name}
 	t := x.tables[key]
 	if t == nil {
-		t = &table{tableKey: key, version: version, store: f.Index().Set().Store, mu: lock.New()}
+		t = &table{tableKey: key, version: version, store: f.Index().Set().Store}
 	}
 	if t.version != version {
 		return nil, fmt.Errorf("another view with that name is open; close it, or choose another name: %w", store.ErrName)

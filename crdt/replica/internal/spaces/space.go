@@ -131,7 +131,7 @@ func (x *Set) enter(key workspace.Key, f func(*space)) *space {
 	sp := x.byKey[key]
 	if sp == nil {
 		sp = &space{
-			key: key, naming: lock.New(), fetching: lock.New(),
+			key:  key,
 			docs: make(map[commit.ID]*Doc), foreign: make(map[commit.ID]bool), watchers: make(map[chan struct{}]map[commit.ID]int),
 		}
 		x.byKey[key] = sp

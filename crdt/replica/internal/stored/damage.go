@@ -40,9 +40,7 @@ const (
 
 // health records a document's failures since it was opened or rebuilt.
 type health struct {
-	doc  commit.ID
-	name string
-	set  *Set
+	doc *Doc
 
 	mu      sync.Mutex
 	crashes int       // recent panics: see crashesMax
@@ -70,7 +68,7 @@ func (h *health) broken() error {
 	if h.damage == nil {
 		return nil
 	}
-	return h.set.Damaged(h.damage)
+	return h.doc.set.Damaged(h.damage)
 }
 
 // takeSuspect reports whether the snapshot on disk may have caused a panic, and clears that flag.
@@ -96,9 +94,9 @@ func (d *Doc) Damage() error {
 	defer h.mu.Unlock()
 	switch {
 	case h.damage != nil:
-		return h.set.Damaged(h.damage)
+		return h.doc.set.Damaged(h.damage)
 	case h.partial != nil:
-		return h.set.Damaged(h.partial)
+		return h.doc.set.Damaged(h.partial)
 	}
 	return nil
 }
@@ -185,7 +183,7 @@ func (d *Doc) guard(ctx context.Context, s *State, n attempt, f func() error) (c
 func (h *health) recordPanic(ctx context.Context, n attempt, c *callback.Panic) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &Damage{Doc: h.doc, Name: h.name, Cause: c, Remedy: "it will be rebuilt from its commits: try again"}
+	e := &Damage{Doc: h.doc.id, Name: h.doc.name, Cause: c, Remedy: "it will be rebuilt from its commits: try again"}
 	h.suspect = true
 
 	// The cause decides the remedy. A peer is not blamed for a first try, since the state in memory may be at fault.
@@ -222,37 +220,37 @@ func (h *health) recordPanic(ctx context.Context, n attempt, c *callback.Panic) 
 		}
 	}
 
-	h.set.Log.Error("document crashed", "doc", h.doc, "name", h.name, "err", h.set.Damaged(e), "stack", c.Stack())
-	return h.set.Damaged(e)
+	h.doc.set.Log.Error("document crashed", "doc", h.doc.id, "name", h.doc.name, "err", h.doc.set.Damaged(e), "stack", c.Stack())
+	return h.doc.set.Damaged(e)
 }
 
 // recordCopyPanic records a panic in a copy of the document, which leaves the document's own state intact.
 func (h *health) recordCopyPanic(c *callback.Panic) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &Damage{Doc: h.doc, Name: h.name, Cause: c, Remedy: "only this read fails; try a newer p2pnode, or " + h.rebuildAdvice()}
+	e := &Damage{Doc: h.doc.id, Name: h.doc.name, Cause: c, Remedy: "only this read fails; try a newer p2pnode, or " + h.rebuildAdvice()}
 	if h.partial == nil { // log only the first one
-		h.set.Log.Error("document crashed", "doc", h.doc, "name", h.name, "err", h.set.Damaged(e), "stack", c.Stack())
+		h.doc.set.Log.Error("document crashed", "doc", h.doc.id, "name", h.doc.name, "err", h.doc.set.Damaged(e), "stack", c.Stack())
 	}
 	h.partial = e
-	return h.set.Damaged(e)
+	return h.doc.set.Damaged(e)
 }
 
 // markDamaged records that the document cannot be loaded from disk. Later calls fail at once, until Rebuild.
 func (h *health) markDamaged(cause error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	e := &Damage{Doc: h.doc, Name: h.name, Cause: cause, Remedy: h.rebuildAdvice() + "; if that fails, try a newer p2pnode; other members still have their copies"}
+	e := &Damage{Doc: h.doc.id, Name: h.doc.name, Cause: cause, Remedy: h.rebuildAdvice() + "; if that fails, try a newer p2pnode; other members still have their copies"}
 	h.damage = e
 	var c *callback.Panic
 	errors.As(cause, &c)
-	h.set.Log.Error("document cannot be rebuilt from its commits", "doc", h.doc, "name", h.name, "err", h.set.Damaged(e), "stack", c.Stack())
-	return h.set.Damaged(e)
+	h.doc.set.Log.Error("document cannot be rebuilt from its commits", "doc", h.doc.id, "name", h.doc.name, "err", h.doc.set.Damaged(e), "stack", c.Stack())
+	return h.doc.set.Damaged(e)
 }
 
 // rebuildAdvice returns the remedy that tells the user to rebuild the document.
 func (h *health) rebuildAdvice() string {
-	return fmt.Sprintf("run p2pnode doc rebuild %s (Doc.Rebuild in Go) to recompute it from its commits", cmp.Or(h.name, h.doc.String()))
+	return fmt.Sprintf("run p2pnode doc rebuild %s (Doc.Rebuild in Go) to recompute it from its commits", cmp.Or(h.doc.name, h.doc.id.String()))
 }
 
 // ArchiveRemedy is the advice for an archive that causes a panic.

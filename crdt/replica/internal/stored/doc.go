@@ -34,6 +34,8 @@ import (
 )
 
 // Doc is a stored document. It is safe for concurrent use. The calls of the zero value fail.
+//
+// A replica has one for each document, loaded or not, so it allocates nothing before its first use.
 type Doc struct {
 	set     *Set
 	id      commit.ID
@@ -44,17 +46,16 @@ type Doc struct {
 	used      atomic.Uint64 // the set's clock at the last use
 	size      atomic.Int64  // estimated bytes in memory
 	turn      lock.Mutex    // held to change or load the document; taken before mu
-	begun     chan struct{} // closed once its first commit is here
-	gone      chan struct{} // closed when the document is forgotten
+	begun     notify.Latch  // set once its first commit is here
+	gone      notify.Latch  // set when the document is forgotten
 	running   sync.WaitGroup
 	health    health
 	editor    callback.Slot // the Update function that runs under mu, if any
 	observers observers
 
-	mu       lock.Mutex // guards the following
-	state    *State     // nil while the document is not loaded
-	hasBegun bool
-	changed  chan struct{} // closed when there are more commits
+	mu      lock.Mutex    // guards the following
+	state   *State        // nil while the document is not loaded
+	changed chan struct{} // closed when there are more commits; nil until it is needed
 }
 
 // Entry describes a document in the list of a store.
@@ -66,16 +67,8 @@ type Entry struct {
 
 // Init makes a zero Doc one of the set. It reads nothing.
 func (d *Doc) Init(set *Set, e Entry, hooks Hooks) {
-	*d = Doc{
-		set: set, id: e.ID, name: e.Name, private: e.Private, hooks: hooks,
-		turn:      lock.New(),
-		mu:        lock.New(),
-		begun:     make(chan struct{}),
-		gone:      make(chan struct{}),
-		changed:   make(chan struct{}),
-		health:    health{doc: e.ID, name: e.Name, set: set},
-		observers: observers{watchers: make(map[*watcher]struct{})},
-	}
+	d.set, d.id, d.name, d.private, d.hooks = set, e.ID, e.Name, e.Private, hooks
+	d.health.doc = d
 }
 
 // ID returns the document's global ID.
@@ -91,10 +84,10 @@ func (d *Doc) Private() bool { return d.private }
 func (d *Doc) Set() *Set { return d.set }
 
 // Begun is closed once the first commit is here.
-func (d *Doc) Begun() <-chan struct{} { return d.begun }
+func (d *Doc) Begun() <-chan struct{} { return d.begun.Done() }
 
 // Gone is closed when the document is forgotten.
-func (d *Doc) Gone() <-chan struct{} { return d.gone }
+func (d *Doc) Gone() <-chan struct{} { return d.gone.Done() }
 
 // State is a document in memory.
 type State struct {
@@ -147,11 +140,11 @@ func (d *Doc) AwaitFirstCommit(ctx context.Context) error {
 		return err
 	}
 	select {
-	case <-d.begun:
+	case <-d.Begun():
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("open document %s: %w: %w", d.id, store.ErrEmpty, ctx.Err())
-	case <-d.gone:
+	case <-d.Gone():
 		return fmt.Errorf("open document %s: %w", d.id, store.ErrUnknown)
 	case <-d.set.closed:
 		return store.ErrClosed
@@ -222,9 +215,8 @@ func (d *Doc) noteState(s *State) {
 	amended := n != s.amendments || n == 0
 	s.amendments = n
 	d.hooks.NoteLog(s, amended)
-	if s.Tip.End > 0 && !d.hasBegun {
-		d.hasBegun = true
-		close(d.begun)
+	if s.Tip.End > 0 {
+		d.begun.Set()
 	}
 }
 
@@ -389,5 +381,5 @@ func (d *Doc) evict() {
 
 // Forgotten reports whether Forget has removed the document.
 func (d *Doc) Forgotten() bool {
-	return notify.Closed(d.gone)
+	return d.gone.IsSet()
 }

@@ -37,7 +37,7 @@ func (d *Doc) FollowPacked(ctx context.Context, f func(Step)) error {
 		return ctx.Err()
 	case <-d.set.closed:
 		return store.ErrClosed
-	case <-d.gone:
+	case <-d.Gone():
 		return store.ErrUnknown
 	}
 }

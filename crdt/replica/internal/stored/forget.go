@@ -40,7 +40,7 @@ func (x *Set) Forget(ctx context.Context, docs []*Doc, unlist func(i int)) (int,
 	}
 	for i, d := range docs {
 		x.mu.Lock()
-		close(d.gone)
+		d.gone.Set()
 		x.mu.Unlock()
 		unlist(i)
 	}

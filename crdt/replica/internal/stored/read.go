@@ -63,7 +63,7 @@ func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
 		return fmt.Errorf("wait for commits of %s: the zero ID is not a commit: %w", d.id, cmp.Or(d.Alive(), crdt.ErrMissing))
 	}
 	for {
-		changed, err := Query(ctx, d, func(*State) chan struct{} { return d.changed })
+		changed, err := Query(ctx, d, func(*State) <-chan struct{} { return d.nextChange() })
 		if err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (d *Doc) Wait(ctx context.Context, heads ...commit.ID) error {
 		}
 		select {
 		case <-changed:
-		case <-d.gone:
+		case <-d.Gone():
 			return fmt.Errorf("wait for commits of %s: %w", d.id, store.ErrUnknown)
 		case <-d.set.closed:
 			return fmt.Errorf("wait for commits of %s: %w", d.id, store.ErrClosed)

@@ -61,12 +61,11 @@ type Set struct {
 // NewSet returns a set without documents.
 func NewSet(o Options) *Set {
 	x := &Set{
-		Options:  o,
-		Author:   commit.AuthorOf(o.Key),
-		Calls:    new(lifetime.Lifetime),
-		ListLock: lock.New(),
-		disk:     new(lifetime.Lifetime),
-		closed:   make(chan struct{}),
+		Options: o,
+		Author:  commit.AuthorOf(o.Key),
+		Calls:   new(lifetime.Lifetime),
+		disk:    new(lifetime.Lifetime),
+		closed:  make(chan struct{}),
 	}
 	x.Store = store.New(x.Records(), o.Log)
 	x.Dropped = dropped.Records{Store: x.Records()}

@@ -96,6 +96,9 @@ func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 		// The first delta is queued together with the registration, so no change can fall between the two.
 		w := &watcher{wake: make(chan struct{}, 1), seen: make(map[string]bool)}
 		d.observers.mu.Lock()
+		if d.observers.watchers == nil {
+			d.observers.watchers = make(map[*watcher]struct{})
+		}
 		d.observers.watchers[w] = struct{}{}
 		w.put([]Delta{{}})
 		d.observers.mu.Unlock()
@@ -112,7 +115,7 @@ func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 			case <-d.set.closed:
 				yield(Delta{}, store.ErrClosed)
 				return
-			case <-d.gone:
+			case <-d.Gone():
 				yield(Delta{}, store.ErrUnknown)
 				return
 			case <-w.wake:
@@ -226,6 +229,16 @@ func (d *Doc) notify(deltas []Delta) {
 	for w := range d.observers.watchers {
 		w.put(deltas)
 	}
-	close(d.changed)
-	d.changed = make(chan struct{})
+	if d.changed != nil {
+		close(d.changed)
+		d.changed = nil
+	}
+}
+
+// nextChange returns a channel that the next notify closes. mu is held.
+func (d *Doc) nextChange() <-chan struct{} {
+	if d.changed == nil {
+		d.changed = make(chan struct{})
+	}
+	return d.changed
 }
