@@ -9,6 +9,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt"
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/internal/doc/doctree"
 	"github.com/p2pnode/p2pnode/internal/doc/docvalue"
 )
 
@@ -30,7 +31,7 @@ var (
 // [LoadIn] opens one. Every member gets all of them in the background. It is safe for concurrent use.
 type Workspace struct {
 	space *replica.Workspace
-	index *Doc[struct{}]
+	index *Doc[struct{}] // for its members; it has no content, since space keeps the list
 }
 
 // CreateWorkspace creates a workspace, which this device owns. The name is local, and may be "". Options.Recovery and
@@ -43,7 +44,7 @@ func (a *App) CreateWorkspace(ctx context.Context, name string) (*Workspace, err
 	}
 	w, err := a.Workspace(ctx, space.Index().ID().String())
 	if err == nil {
-		w.index.recovery, err = secret, w.index.begin(ctx)
+		w.index.recovery, err = secret, w.index.addKeepers(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, space.Forget(context.WithoutCancel(ctx)))
@@ -57,11 +58,11 @@ func (a *App) Workspace(ctx context.Context, nameOrID string) (*Workspace, error
 	if err != nil {
 		return nil, err
 	}
-	index, err := Load[struct{}](ctx, a, space.Index().ID().String())
+	trees, err := doctree.OpenVersions(ctx, space.Index())
 	if err != nil {
 		return nil, err
 	}
-	return &Workspace{space, index}, nil
+	return &Workspace{space, &Doc[struct{}]{app: a, doc: space.Index(), trees: trees}}, nil
 }
 
 // Workspaces returns the names of this device's workspaces, or the ID of one without a name.

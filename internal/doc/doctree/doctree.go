@@ -99,13 +99,25 @@ type Doc struct {
 
 // Open starts to follow a document, which this device edits as author. The Doc must be closed.
 func Open(ctx context.Context, doc *replica.Doc, author commit.Author) (*Doc, error) {
+	return follow(ctx, doc, docvalue.TagOf(author), (*Doc).add)
+}
+
+// OpenVersions is Open for a caller that only waits for new versions. Their roots are empty, and so take no memory.
+func OpenVersions(ctx context.Context, doc *replica.Doc) (*Doc, error) {
+	return follow(ctx, doc, docvalue.TagOf(commit.Author{}), func(d *Doc, step replica.Step) {
+		step.Deltas = nil
+		d.add(step)
+	})
+}
+
+func follow(ctx context.Context, doc *replica.Doc, tag docvalue.Tag, add func(*Doc, replica.Step)) (*Doc, error) {
 	// ctx bounds only the wait for the first state. The goroutine runs until Close, or until Follow fails.
 	following, stop := context.WithCancel(context.WithoutCancel(ctx))
 	first := make(chan struct{})
-	d := &Doc{doc: doc, tag: docvalue.TagOf(author), stop: stop, done: make(chan struct{}), changed: first}
+	d := &Doc{doc: doc, tag: tag, stop: stop, done: make(chan struct{}), changed: first}
 	go func() {
 		defer close(d.done)
-		d.err = doc.FollowPacked(following, d.add)
+		d.err = doc.FollowPacked(following, func(step replica.Step) { add(d, step) })
 		if following.Err() != nil {
 			d.err = replica.ErrClosed
 		}
