@@ -211,7 +211,7 @@ func (w *Workspace) WaitKept(ctx context.Context) error {
 		if err := w.index.WaitKept(ctx); err != nil {
 			return err
 		}
-		return w.inner.ForEach(ctx, func(doc *spaces.Doc) error {
+		return w.inner.ForUnkept(ctx, func(doc *spaces.Doc) error {
 			d, err := w.index.replica.Lookup(doc.ID())
 			if err != nil {
 				return err

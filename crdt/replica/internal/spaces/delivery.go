@@ -25,18 +25,34 @@ func (w *Workspace) Unconfirmed(ctx context.Context, docs []*Doc) []*Doc {
 	if w.IsAlone() { // nobody is there to receive them
 		return nil
 	}
-	reports := w.requestReports(ctx)
-	return slices.DeleteFunc(slices.Clone(docs), func(d *Doc) bool {
-		confirms := func(r meshsync.Report) bool {
-			_, same := w.index.spaces.mesh.Reported(r, d.id)
-			return same
+	reports := w.requestReports(ctx, w.suppliers())
+	return slices.DeleteFunc(slices.Clone(docs), func(d *Doc) bool { return d.isReported(reports) && !w.hasVoidEdit(ctx, d) })
+}
+
+// ForUnkept is ForEach without the documents whose version a connected keeper reports as its own. A report says nothing of
+// attachments, so f gets all documents that have any.
+func (w *Workspace) ForUnkept(ctx context.Context, f func(*Doc) error) error {
+	reports := w.requestReports(ctx, w.Team().Members.Filter(roster.IsKeeper).Connected(w.index.station.Host))
+	return w.ForEach(ctx, func(d *Doc) error {
+		if d.isReported(reports) {
+			if roots, err := d.stored.Attachments(ctx); err != nil || len(roots) == 0 {
+				return err
+			}
 		}
-		return slices.ContainsFunc(reports, confirms) && !w.hasVoidEdit(ctx, d)
+		return f(d)
 	})
 }
 
-// requestReports returns the versions of the connected members that answer in time.
-func (w *Workspace) requestReports(ctx context.Context) (reports []meshsync.Report) {
+// isReported reports whether some member has this device's version of the document.
+func (d *Doc) isReported(reports []meshsync.Report) bool {
+	return slices.ContainsFunc(reports, func(r meshsync.Report) bool {
+		_, same := d.spaces.mesh.Reported(r, d.id)
+		return same
+	})
+}
+
+// requestReports returns the versions of those members that answer in time.
+func (w *Workspace) requestReports(ctx context.Context, members []peer.ID) (reports []meshsync.Report) {
 	if !w.index.station.Online() {
 		return nil
 	}
@@ -44,7 +60,7 @@ func (w *Workspace) requestReports(ctx context.Context) (reports []meshsync.Repo
 	defer cancel()
 
 	var mu sync.Mutex
-	_ = Each(ctx, w.suppliers(), FetchesMax, func(p peer.ID) error { // a member that fails confirms nothing
+	_ = Each(ctx, members, FetchesMax, func(p peer.ID) error { // a member that fails confirms nothing
 		device, _ := roster.Device(p)
 		report, err := w.index.spaces.mesh.RequestReport(ctx, device)
 		if err != nil {
