@@ -14,9 +14,9 @@ import (
 // Index holds the data that sync needs while a private document is not loaded. It is a cache, written later than the
 // commits: its members are valid only if Print is the fingerprint of the tip's heads.
 //
-// It is the value of the document's key under privatePrefix: version 2 (a byte), Change (8 bytes), Supplier, Undisputed
-// (a byte), Print, Removal, RemovedBy, the number of keepers (4 bytes), the keepers and the devices. Numbers are big-endian.
-// Version 1 lacks the Notes.
+// It is the value of the document's key under privatePrefix: version 3 (a byte), Settled, Change (8 bytes), Supplier,
+// Undisputed (a byte), Print, Removal, RemovedBy, the number of keepers (4 bytes), the keepers and the devices. Numbers are
+// big-endian. Version 2 lacks Settled, and version 1 all the Notes.
 type Index struct {
 	Notes
 	Print            [16]byte
@@ -31,12 +31,13 @@ type Notes struct {
 	Change     uint64        // its number among the changes of all documents
 	Supplier   commit.Author // the member that has sent all its heads, or zero
 	Undisputed bool          // it has neither lost nor late work
+	Settled    [16]byte      // the digest of the workspace's team whose members it has, or zero
 }
 
 const (
-	indexVersion    = 2
+	indexVersion    = 3
 	authorSize      = len(commit.Author{})
-	notesSize       = 8 + authorSize + 1
+	notesSize       = 8 + authorSize + 1 // without Settled
 	indexHeaderSize = 16 + len(commit.ID{}) + authorSize + 4
 )
 
@@ -45,7 +46,7 @@ func (x *Index) encode() []byte {
 	if x.Undisputed {
 		undisputed = 1
 	}
-	b := binary.BigEndian.AppendUint64([]byte{indexVersion}, x.Change)
+	b := binary.BigEndian.AppendUint64(append([]byte{indexVersion}, x.Settled[:]...), x.Change)
 	b = slices.Concat(b, x.Supplier[:], []byte{undisputed}, x.Print[:], x.Removal[:], x.RemovedBy[:])
 	b = binary.BigEndian.AppendUint32(b, uint32(len(x.Keepers)))
 	for _, list := range [][]commit.Author{x.Keepers, x.Devices} {
@@ -57,14 +58,19 @@ func (x *Index) encode() []byte {
 }
 
 func decodeIndex(b []byte) (x Index, ok bool) {
-	switch {
-	case len(b) > notesSize && b[0] == indexVersion:
-		x.Notes = Notes{Change: binary.BigEndian.Uint64(b[1:]), Supplier: commit.Author(b[9:]), Undisputed: b[notesSize] == 1}
-		b = b[1+notesSize:]
-	case len(b) > 0 && b[0] == 1:
-		b = b[1:]
-	default:
+	if len(b) == 0 || b[0] == 0 || b[0] > indexVersion {
 		return x, false
+	}
+	version, b := b[0], b[1:]
+	if version >= 3 {
+		b = b[copy(x.Settled[:], b):]
+	}
+	if version >= 2 {
+		if len(b) < notesSize {
+			return x, false
+		}
+		x.Change, x.Supplier, x.Undisputed = binary.BigEndian.Uint64(b), commit.Author(b[8:]), b[notesSize-1] == 1
+		b = b[notesSize:]
 	}
 	if len(b) < indexHeaderSize || (len(b)-indexHeaderSize)%authorSize != 0 {
 		return x, false

@@ -164,7 +164,7 @@ func (m *Mesh) ReadUnread(ctx context.Context) {
 	for {
 		m.catalog.mu.Lock()
 		unread := slices.Collect(maps.Keys(m.catalog.unread))
-		clear(m.catalog.unread)
+		m.catalog.unread = make(map[*Doc]bool) // a cleared map would keep the room of all documents
 		m.catalog.mu.Unlock()
 		for _, d := range unread {
 			if _, err := d.ReadCircle(ctx); ctx.Err() != nil {
@@ -211,6 +211,7 @@ func (d *Doc) Update(core *crdt.Doc, tip store.Tip, amended bool) {
 		d.noteVersion()
 		x.unsaved[d] = true
 		if members != nil {
+			d.notes.Settled = [16]byte{}
 			defer d.mesh.o.Set.NoteChanged()
 		}
 	}

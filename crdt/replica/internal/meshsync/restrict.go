@@ -1,6 +1,7 @@
 package meshsync
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/p2pnode/p2pnode/block"
@@ -11,17 +12,18 @@ import (
 // restriction narrows a document's circle to the members of its workspace. The catalog's mu guards it.
 type restriction struct {
 	admits  func(commit.Author) bool // nil admits all
-	members *mesh.Members            // as the document has them; nil until the first Update with admits
+	members *mesh.Members            // as the document has them; nil if the circle has them all
 	before  *mesh.Circle             // the circle before the last Update
 }
 
-// narrow returns those members that are admitted, and remembers all for the next call.
+// narrow returns those members that are admitted, and remembers all for the next call if it omits any.
 func (r *restriction) narrow(members *mesh.Members) mesh.Members {
-	if r.admits == nil {
+	refused := func(a commit.Author) bool { return r.admits != nil && !r.admits(a) }
+	if !slices.ContainsFunc(members.Devices, refused) {
+		r.members = nil
 		return *members
 	}
 	r.members = members
-	refused := func(a commit.Author) bool { return !r.admits(a) }
 	return mesh.Members{
 		Devices: slices.DeleteFunc(slices.Clone(members.Devices), refused),
 		Keepers: slices.DeleteFunc(slices.Clone(members.Keepers), refused),
@@ -33,10 +35,11 @@ func (r *restriction) narrow(members *mesh.Members) mesh.Members {
 func (d *Doc) Restrict(admits func(commit.Author) bool) {
 	x := &d.mesh.catalog
 	x.mu.Lock()
+	wasRestricted := d.restriction.admits != nil
 	d.restriction.admits = admits
 	before := x.table.Circle(d.id)
-	if members := d.restriction.members; members != nil && before != nil {
-		x.table.SetMembers(d.id, d.restriction.narrow(members))
+	if wasRestricted && before != nil {
+		x.table.SetMembers(d.id, d.restriction.narrow(cmp.Or(d.restriction.members, new(before.Members))))
 	}
 	after := x.table.Circle(d.id)
 	if after != before {
@@ -47,6 +50,21 @@ func (d *Doc) Restrict(admits func(commit.Author) bool) {
 	if after != before {
 		d.applyMembership(before, after)
 	}
+}
+
+// NoteSettled records that the document has the members of a team, until its next amendment. The caller holds its turn.
+func (d *Doc) NoteSettled(team [16]byte) {
+	x := &d.mesh.catalog
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if d.notes.Settled != team {
+		d.notes.Settled, x.unsaved[d] = team, true
+	}
+}
+
+// Settled returns the team of NoteSettled, which outlasts a restart, or zero. It does not load the document.
+func (d *Doc) Settled() [16]byte {
+	return withTable(d.mesh, func(*mesh.Table) [16]byte { return d.notes.Settled })
 }
 
 // withoutNewcomers leaves out the members to whom some commits have just given a workspace's document. They have yet to

@@ -92,11 +92,13 @@ func (w *Workspace) workOff(ctx context.Context, b *backlog, limit int, f func(*
 
 // allIDs returns the documents that are listed or here, but for those that have left the trash for good.
 func (w *Workspace) allIDs(ctx context.Context, l *workspace.Listing) []commit.ID {
-	here := w.Present(ctx, l)
-	ids := l.IDs()
-	for _, d := range here {
-		ids = append(ids, d.id)
+	var unlisted []commit.ID
+	for _, d := range w.Present(ctx, l) {
+		if !l.Has(d.id) {
+			unlisted = append(unlisted, d.id)
+		}
 	}
+	ids := append(l.IDs(), unlisted...)
 	slices.SortFunc(ids, commit.ID.Compare)
 	return slices.DeleteFunc(slices.Compact(ids), func(id commit.ID) bool { return w.space.isForeign(id) || w.isGone(ctx, l, id) })
 }

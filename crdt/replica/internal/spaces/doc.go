@@ -44,7 +44,7 @@ type Doc struct {
 	owedTo       atomic.Pointer[commit.ID] // the page that awaits this twin's content: see MergeAgain
 
 	// The following change while the document is locked.
-	space      atomic.Pointer[space]          // nil for an unrelated document, and before the first load
+	space      atomic.Pointer[space]          // nil for an unrelated document, and before the first load or resume
 	settled    atomic.Pointer[workspace.Team] // the team whose members the document is known to have, or nil
 	granted    atomic.Bool                    // this device has a role
 	hasRepeats atomic.Bool                    // as of the last time that it was in memory
@@ -165,7 +165,7 @@ func (d *Doc) NoteWritten(c *stored.Change) {
 	}
 	if inSpace(c.State).kind == workspace.Index {
 		d.noteEntries(sp, c)
-	} else if d.settled.Load() != sp.team.Load() { // an amendment may have waited for a key among these commits
+	} else if !d.isSettled(sp.team.Load()) { // an amendment may have waited for a key among these commits
 		d.spaces.revisit(sp, d.id)
 	}
 	if w := d.Workspace(); w != nil {
@@ -224,10 +224,8 @@ func (d *Doc) noteAmendments(s *stored.State, key workspace.Key) {
 	case workspace.Document:
 		d.granted.Store(s.Core.Role(d.set.Author) > commit.None)
 		d.settled.Store(nil)
-		sp := d.spaces.enter(key, func(sp *space) { sp.docs[d.id] = d })
-		if d.space.Swap(sp) == nil {
-			d.mesh.Restrict(sp.admits)
-		} else {
+		sp := d.join(key)
+		if d.amendments > 0 { // it is not just being loaded
 			sp.prolong()
 		}
 		d.spaces.revisit(sp, d.id)
@@ -235,6 +233,31 @@ func (d *Doc) noteAmendments(s *stored.State, key workspace.Key) {
 			notify.Send(d.spaces.expire)
 		}
 	}
+}
+
+// join makes the document a page of a space, which then restricts its sync. The caller holds its turn.
+func (d *Doc) join(key workspace.Key) *space {
+	sp := d.spaces.enter(key, func(sp *space) { sp.docs[d.id] = d })
+	if d.space.Swap(sp) == nil {
+		d.mesh.Restrict(sp.admits)
+	}
+	return sp
+}
+
+// resume has a page that was settled before the start join its workspace, without loading it.
+func (d *Doc) resume(ctx context.Context, w *Workspace) error {
+	turn, err := d.stored.TakeTurn(ctx)
+	if err != nil {
+		return err
+	}
+	defer turn.End()
+	if d.space.Load() == nil { // or a load has been faster
+		d.granted.Store(w.me().Role > commit.None)
+		d.hasRepeats.Store(!d.mesh.IsUndisputed())
+		d.settled.Store(w.Team())
+		d.join(w.space.key)
+	}
+	return nil
 }
 
 // noteTeam publishes the new members of an index. When it returns, no document serves a removed device any more.

@@ -57,7 +57,7 @@ func (w *Workspace) RestoreWork(ctx context.Context, leaving roster.List) {
 		})
 	}
 	for _, d := range w.Entered() {
-		if d.settled.Load() == w.Team() {
+		if d.isSettled(w.Team()) {
 			continue
 		}
 		if awaits, _ := stored.Query(ctx, d.stored, awaitsRole); awaits { // a damaged document gets no revocation

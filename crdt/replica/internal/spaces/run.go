@@ -151,7 +151,7 @@ func (w *Workspace) tendPass(ctx context.Context) error {
 			return nil
 		}
 		err := w.tendIntact(ctx, d, SettleOptions{})
-		if d.settled.Load() != w.Team() { // it may wait for something that is no commit, such as a rebuild
+		if !d.isSettled(w.Team()) { // it may wait for something that is no commit, such as a rebuild
 			w.space.toTend.add(id)
 		}
 		return err

@@ -177,9 +177,15 @@ func (w *Workspace) actor() workspace.Actor {
 	return workspace.Actor{Device: w.index.set.Author, Signer: w.index.set.Author}
 }
 
+// isSettled reports whether the document is known to have the members of a team.
+func (d *Doc) isSettled(team *workspace.Team) bool {
+	settled := d.settled.Load()
+	return settled != nil && team != nil && settled.Digest == team.Digest
+}
+
 // inspect returns what a document needs, and whether the actor has an amendment for it. It loads no settled document.
 func (w *Workspace) inspect(ctx context.Context, d *Doc, by workspace.Actor) (need workspace.Need, amends bool, err error) {
-	if d.settled.Load() == w.Team() {
+	if d.isSettled(w.Team()) && d.stored.Damage() == nil {
 		return "", false, nil
 	}
 	turn, err := d.stored.TakeTurn(ctx) // only amendments on disk complete a removal
@@ -194,6 +200,9 @@ func (w *Workspace) inspect(ctx context.Context, d *Doc, by workspace.Actor) (ne
 		_, amends = review.Next(s.Core, by)
 		if need == "" && !amends {
 			d.settled.Store(team)
+			if s.Core.Locked() == 0 { // an amendment may wait for a key
+				d.mesh.NoteSettled(team.Digest)
+			}
 		}
 
 		// The team's change may have ended a hold.
@@ -210,7 +219,7 @@ func (w *Workspace) inspect(ctx context.Context, d *Doc, by workspace.Actor) (ne
 // the next edit does, and most documents get none before the next change.
 func (w *Workspace) tend(ctx context.Context, d *Doc, o SettleOptions) error {
 	team := w.Team()
-	if d.settled.Load() == team {
+	if d.isSettled(team) {
 		return nil
 	}
 	by := w.actor()
@@ -254,7 +263,7 @@ func (w *Workspace) TendAll(ctx context.Context, o SettleOptions) error {
 		return err
 	}
 	team := w.Team()
-	docs := slices.DeleteFunc(w.Present(ctx, l), func(d *Doc) bool { return d.settled.Load() == team })
+	docs := slices.DeleteFunc(w.Present(ctx, l), func(d *Doc) bool { return d.isSettled(team) })
 	return Each(ctx, docs, TendsMax, func(d *Doc) error { return w.tendIntact(ctx, d, o) })
 }
 

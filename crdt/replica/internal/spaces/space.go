@@ -11,6 +11,7 @@
 package spaces
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math/rand/v2"
@@ -76,8 +77,8 @@ type Set struct {
 	byKey map[workspace.Key]*space
 }
 
-// space is the state of a workspace in memory. A document enters it when it is first loaded, be the index here or not.
-// Its methods may be called under a document's lock.
+// space is the state of a workspace in memory. A document enters it when it is first loaded, be the index here or not, or
+// when it is resumed. Its methods may be called under a document's lock.
 type space struct {
 	key           workspace.Key
 	handle        atomic.Pointer[Workspace]      // nil while the index is not here
@@ -107,7 +108,23 @@ func (x *Set) LoadIndexes(ctx context.Context) error {
 		}
 	}
 	x.resumeFeeds(ctx)
-	return err
+	return cmp.Or(err, x.resumePages(ctx))
+}
+
+// resumePages resumes the pages that were settled with the present teams, so that a start reads only the others.
+func (x *Set) resumePages(ctx context.Context) error {
+	byTeam := make(map[[16]byte]*Workspace)
+	for _, w := range x.joined() {
+		byTeam[w.Team().Digest] = w
+	}
+	for _, d := range x.docs.List() {
+		if w := byTeam[d.mesh.Settled()]; w != nil {
+			if err := d.resume(ctx, w); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // NewSet returns a set without workspaces, in which a deleted document stays for trashTime.

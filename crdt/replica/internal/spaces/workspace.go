@@ -326,8 +326,8 @@ func (w *Workspace) Present(ctx context.Context, l *workspace.Listing) []*Doc {
 	return w.space.all()
 }
 
-// survey has a document show its label and its members, once. It does not stay in memory for that, since each start
-// surveys them all.
+// survey has a document show its label and its members, once. It does not stay in memory for that, since a start may
+// have to survey them all.
 func (w *Workspace) survey(ctx context.Context, id commit.ID) {
 	doc := w.index.spaces.docs.Lookup(id)
 	if doc == nil || w.space.doc(id) != nil {
@@ -386,7 +386,7 @@ func (w *Workspace) IsAlone() bool {
 	return !slices.ContainsFunc(w.Team().Members, isOther)
 }
 
-// Entered returns the documents that have been loaded since the start. See also Present.
+// Entered returns the documents that have been loaded or resumed since the start. See also Present.
 func (w *Workspace) Entered() []*Doc { return w.space.all() }
 
 // NoteNew spares a workspace that was just created the search for its documents, since none can be stored yet.

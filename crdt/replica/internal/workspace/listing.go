@@ -212,7 +212,7 @@ func (l *Listing) Name(doc commit.ID) string {
 func (l *Listing) IDs() []commit.ID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Collect(maps.Keys(l.names))
+	return slices.AppendSeq(make([]commit.ID, 0, len(l.names)), maps.Keys(l.names))
 }
 
 func (l *Listing) allKept() map[string]any {

@@ -2,7 +2,9 @@ package workspace
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/base64"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -17,6 +19,9 @@ type Team struct {
 	Members  roster.List // with the keepers and the recovery key
 	Recovery commit.Card
 	Lost     []commit.Author // see LostDevices
+	// Digest names the index, its members and its removals. A document that needs nothing for one team needs nothing for a
+	// later one with the same digest, such as after a notice.
+	Digest [16]byte
 
 	id         commit.ID
 	amendments *authority.Roster
@@ -59,7 +64,20 @@ func TeamOf(index *crdt.Doc) *Team {
 	t.version = versionOf(r, t.view)
 	t.notices = noticesOf(r, t.view)
 	t.Lost = LostDevices(index)
+	t.Digest = t.digest()
 	return t
+}
+
+func (t *Team) digest() [16]byte {
+	h := sha256.New()
+	h.Write(t.id[:])
+	for _, m := range t.Members {
+		fmt.Fprintf(h, "member %s %d %t %q\n", m.Card, m.Role, m.Keeper, m.Addrs)
+	}
+	for _, x := range t.removals {
+		fmt.Fprintf(h, "removal %s %s\n", t.amendments.Entry(x.amendment).ID, x.card)
+	}
+	return [16]byte(h.Sum(nil))
 }
 
 // LostDevices returns the devices that recoveries without a cut have removed from an index or a single document. In a
