@@ -160,6 +160,9 @@ func (w *Workspace) DeleteView(ctx context.Context, name string) error {
 }
 
 // Range selects consecutive rows of a view. The zero value selects all.
+//
+// The error is [ErrValue] if Min exceeds Max, or if the range is empty because a part has another type or direction than
+// all the rows have there.
 type Range struct {
 	// Prefix selects the rows whose keys begin with these parts.
 	Prefix Key
@@ -180,7 +183,7 @@ func (r Range) encode() (replica.Range, error) {
 		return replica.Range{}, fmt.Errorf("%w: After is not the Place of a row", ErrValue)
 	}
 	spans, err := r.spans()
-	return replica.Range{Spans: spans, After: after, Reverse: r.Reverse, Limit: r.Limit}, err
+	return replica.Range{Spans: spans, After: after, Reverse: r.Reverse, Limit: r.Limit, Explain: r.checkTypes}, err
 }
 
 // Row is a row of a view.

@@ -1,6 +1,8 @@
 package app
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -105,10 +107,63 @@ func (r Range) spans() ([]replica.Span, error) {
 	if greatest == nil {
 		greatest = least[:min(1, len(least))]
 	}
+	switch {
+	case len(least) == 0:
+	case least[0] != greatest[0]:
+		return nil, fmt.Errorf("%w: Min is %s and Max is %s; give both the type of the key's part", ErrValue, describeTag(least[0]), describeTag(greatest[0]))
+	case bounds[1] != nil && bytes.Compare(least, greatest) > 0:
+		return nil, fmt.Errorf("%w: Min is greater than Max; swap them, even for a part in Desc, and set Reverse for the opposite order", ErrValue)
+	}
 	return []replica.Span{
 		{First: slices.Concat(prefix, least), Last: slices.Concat(prefix, greatest)},
 		{First: appendInverted(slices.Clone(prefix), greatest), Last: appendInverted(slices.Clone(prefix), least)},
 	}, nil
+}
+
+// checkTypes fails if a range without rows has a part whose tag no row has there. The rows that share the most with the
+// range are its neighbours, so they stand for all.
+func (r Range) checkTypes(neighbours [][]byte) error {
+	var prefix []byte
+	for i, part := range r.Prefix {
+		encoded, _ := appendPart(nil, part) // spans has checked all parts
+		if other, ok := otherTag(neighbours, prefix, encoded[0]); ok {
+			return fmt.Errorf("%w: Prefix[%d] is %s, but the view's keys have %s there; write the part as the view's function does",
+				ErrValue, i, describeTag(encoded[0]), describeTag(other))
+		}
+		prefix = append(prefix, encoded...)
+	}
+
+	for _, bound := range []any{r.Min, r.Max} {
+		encoded, err := appendPart(nil, bound)
+		if err != nil { // it is absent
+			continue
+		}
+		if other, ok := otherTag(neighbours, prefix, encoded[0], ^encoded[0]); ok {
+			return fmt.Errorf("%w: Min or Max is %s, but the view's keys have %s after Prefix; give a bound of that type, or a longer Prefix",
+				ErrValue, describeTag(encoded[0]), describeTag(other))
+		}
+	}
+	return nil
+}
+
+// otherTag returns a tag that follows a prefix in some places, unless one of the wanted tags does too.
+func otherTag(places [][]byte, prefix []byte, wanted ...byte) (other byte, ok bool) {
+	for _, place := range places {
+		if rest, found := bytes.CutPrefix(place, prefix); found {
+			if slices.Contains(wanted, rest[0]) {
+				return 0, false
+			}
+			other = cmp.Or(other, rest[0]) // zero ends a key
+		}
+	}
+	return other, other != 0
+}
+
+func describeTag(tag byte) string {
+	if tag > tagString {
+		return describeTag(^tag) + " in Desc"
+	}
+	return [...]string{tagBool: "a bool", tagNumber: "a number", tagTime: "a time", tagString: "a string"}[tag]
 }
 
 // restMask covers the low bits of a 64-bit integer. Without them it is an exact float64.

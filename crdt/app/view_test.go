@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -73,7 +74,8 @@ func TestViewRanges(t *testing.T) {
 		{app.Range{Prefix: open, Min: 2, Max: 3, Reverse: true}, "[2 3]", 2},
 		{app.Range{Prefix: open, Min: app.Desc(uint8(3))}, "[5 3]", 2},
 		{app.Range{Prefix: open, Max: 2}, "[2 0]", 2},
-		{app.Range{Prefix: open, Min: 3, Max: 2}, "[]", 0},
+		{app.Range{Prefix: open, Min: 6}, "[]", 0},
+		{app.Range{Prefix: open, Max: -1}, "[]", 0},
 		{app.Range{Prefix: app.Key{"open", app.Desc(3)}}, "[3]", 1},
 		{app.Range{Min: "e"}, "[5 3 2 0 4]", 5},
 		{app.Range{Max: "open"}, "[1 5 3 2 0]", 5},
@@ -92,6 +94,43 @@ func TestViewRanges(t *testing.T) {
 }
 
 // Offsets skip or repeat rows with equal keys, and those that shift between two reads.
+func TestRangeThatCannotMatchSaysWhy(t *testing.T) {
+	ctx, _, w := loneTeam(t, t.TempDir())
+	view := must(app.OpenView(w, "issues", byStatus, app.ViewOptions{}))
+	defer view.Close()
+	open := app.Key{"open"}
+	must(view.Read(ctx, app.Range{Prefix: app.Key{1}})) // a view without rows has no types
+	for _, status := range []string{"done", "open", "stale"} {
+		addIssue(ctx, w, Issue{Status: status})
+	}
+
+	for want, r := range map[string]app.Range{
+		"swap them":                           {Prefix: open, Min: 3, Max: 2},
+		"Min is a number and Max is a string": {Prefix: open, Min: 1, Max: "2"},
+		"Max is a string, but the view's keys have a number in Desc":       {Prefix: open, Min: "1"},
+		"Max is a number, but the view's keys have a string":               {Max: 1},
+		"Prefix[0] is a bool, but the view's keys have a string":           {Prefix: app.Key{true}},
+		"Prefix[0] is a string in Desc, but":                               {Prefix: app.Key{app.Desc("open")}},
+		"Prefix[1] is a number, but the view's keys have a number in Desc": {Prefix: app.Key{"open", 0}},
+	} {
+		_, err := view.Read(ctx, r)
+		if !errors.Is(err, app.ErrValue) || !strings.Contains(err.Error(), want) {
+			t.Fatalf("%+v: %v, want %q", r, err, want)
+		}
+		for result, err := range view.Watch(ctx, r) {
+			if !result.Partial && !errors.Is(err, app.ErrValue) {
+				t.Fatalf("the watch of %+v yields %v", r, err)
+			}
+		}
+	}
+
+	for _, r := range []app.Range{{Prefix: app.Key{"new"}}, {Prefix: app.Key{"new"}, Min: "1"}, {Prefix: app.Key{"open", app.Desc(7)}}} {
+		if result, err := view.Read(ctx, r); err != nil || result.Total != 0 {
+			t.Errorf("%+v: %d rows, %v", r, result.Total, err)
+		}
+	}
+}
+
 func TestPagingThroughEqualKeysWhileRowsGo(t *testing.T) {
 	for _, reverse := range []bool{false, true} {
 		ctx, _, team := loneTeam(t, "")

@@ -88,7 +88,9 @@ type (
 	// ViewRow is a Value with its sort Key. No key may be another with a zero byte and more appended.
 	ViewRow = rows.Row
 	// Range selects the rows of the first of its Spans that has any. Reverse begins at the end, After is the Place of a row
-	// that the result follows, and a Limit of 0 is none.
+	// that the result follows, and a Limit of 0 is none. If a view that is up to date has no such rows, Explain gets the places
+	// of the rows on both sides of each span, unless it is nil; its error is that of the call. A place is a key, a zero byte
+	// and more.
 	Range = rows.Range
 	// Span is the rows from the key First to those whose keys begin with Last. An empty one is no bound.
 	Span = rows.Span

@@ -22,6 +22,7 @@ type Range struct {
 	After   []byte
 	Reverse bool
 	Limit   int
+	Explain func(neighbours [][]byte) error
 }
 
 // Span is the rows from the key First to those whose keys begin with Last. An empty one is no bound.
@@ -63,7 +64,7 @@ func (e lostError) Error() string { return fmt.Sprintf("page %s has no rows", co
 func (v *View) Read(ctx context.Context, r Range) (result Result, err error) {
 	read := func(ctx context.Context, s *state, isBehind bool) (err error) {
 		if !isBehind {
-			result, err = s.read(ctx, r)
+			result, err = s.read(ctx, r, false)
 		}
 		return err
 	}
@@ -88,9 +89,8 @@ func (v *View) Watch(ctx context.Context, r Range) iter.Seq2[Result, error] {
 
 		var shown, now *Result
 		read := func(ctx context.Context, s *state, isBehind bool) error {
-			result, err := s.read(ctx, r)
+			result, err := s.read(ctx, r, isBehind)
 			if err == nil {
-				result.Partial = isBehind
 				now = &result
 			}
 			return err
@@ -112,7 +112,7 @@ func (v *View) Watch(ctx context.Context, r Range) iter.Seq2[Result, error] {
 	}
 }
 
-func (s *state) read(ctx context.Context, r Range) (result Result, err error) {
+func (s *state) read(ctx context.Context, r Range, isBehind bool) (result Result, err error) {
 	if r.Limit < 0 {
 		return result, fmt.Errorf("the limit is %d; use 0 for all rows", r.Limit)
 	}
@@ -126,7 +126,12 @@ func (s *state) read(ctx context.Context, r Range) (result Result, err error) {
 			break
 		}
 	}
-	result.Total = end - first
+	result.Total, result.Partial = end-first, isBehind
+	if result.Total == 0 && !isBehind && r.Explain != nil { // while it is behind, rows may be of an earlier declaration
+		if err := s.explain(ctx, r); err != nil {
+			return result, err
+		}
+	}
 	if first, end, err = s.narrow(ctx, r, first, end); err != nil {
 		return result, err
 	}
@@ -147,6 +152,25 @@ func (s *state) read(ctx context.Context, r Range) (result Result, err error) {
 		}
 	}
 	return result, nil
+}
+
+// explain calls Explain for a range without rows.
+func (s *state) explain(ctx context.Context, r Range) error {
+	var neighbours [][]byte
+	for _, span := range r.Spans {
+		gap, _, err := s.bounds(ctx, span)
+		if err != nil {
+			return err
+		}
+		for i := max(gap-1, 0); i <= min(gap, s.order.len()-1); i++ {
+			row, err := s.row(ctx, i)
+			if err != nil {
+				return err
+			}
+			neighbours = append(neighbours, row.Place)
+		}
+	}
+	return r.Explain(neighbours)
 }
 
 // bounds returns the indexes of a span's rows.
