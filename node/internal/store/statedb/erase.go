@@ -134,13 +134,17 @@ func (db *DB) finishErasure() error {
 // since Pebble runs its automatic compactions first, and they may need more room than the disk has. Replacing the instance
 // also removes the old logs, which Pebble would keep for reuse.
 func (db *DB) rewrite(prefixes [][]byte, mode compactionMode) error {
-	db.compactions = mode
-	_, err := db.reopen()
+	cuts, err := db.instance.cutsAround(prefixes)
+	if err != nil {
+		return db.noteDamage(err)
+	}
+	db.compactions, db.cuts = mode, cuts
+	_, err = db.reopen()
 	if err == nil {
 		err = db.instance.compact(prefixes)
 	}
 
-	db.compactions = automatic
+	db.compactions, db.cuts = automatic, nil
 	if _, reopenErr := db.reopen(); err == nil {
 		err = reopenErr
 	}
@@ -151,6 +155,36 @@ func (db *DB) rewrite(prefixes [][]byte, mode compactionMode) error {
 		return writeError(db.o.Dir, db.noteDamage(err))
 	}
 	return nil
+}
+
+// cutsAround returns the sorted bounds of the bottom level's tables that overlap the prefixes. A recent table spans nearly all
+// keys, so its compaction would rewrite the whole database. Cut at these keys, only its parts with the prefixes go down.
+func (in *instance) cutsAround(prefixes [][]byte) (cuts [][]byte, _ error) {
+	levels, err := in.pebble.SSTables()
+	if err != nil {
+		return nil, err
+	}
+	bottom := levels[len(levels)-1]
+	for i := 1; i < len(bottom); i++ {
+		from, cut, until := bottom[i-1].Smallest.UserKey, bottom[i].Smallest.UserKey, bottom[i].Largest.UserKey
+		isBeside := func(p []byte) bool {
+			return bytes.Compare(from, failstop.PrefixEnd(p)) < 0 && bytes.Compare(p, until) <= 0
+		}
+		if slices.ContainsFunc(prefixes, isBeside) {
+			cuts = append(cuts, bytes.Clone(cut))
+		}
+	}
+	return cuts, nil
+}
+
+// cutAt has flushes and compactions begin a new table at each of some sorted keys.
+func cutAt(cuts [][]byte) pebble.SpanPolicyFunc {
+	return func(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+		if i := slices.IndexFunc(cuts, func(cut []byte) bool { return bytes.Compare(cut, start) > 0 }); i >= 0 {
+			end = cuts[i]
+		}
+		return pebble.SpanPolicy{}, end, nil
+	}
 }
 
 // removeOldManifests removes the manifest that Pebble keeps for debugging. It has the first and last keys of old tables.

@@ -69,6 +69,9 @@ func (db *DB) openWritable(want uint64) (*instance, uint64, error) {
 
 	o := pebbleOptions(files, func(err error) { files.Stop(db.noteDamage(err)) })
 	o.DisableAutomaticCompactions = mode != automatic
+	if len(db.cuts) > 0 {
+		o.Experimental.SpanPolicyFunc = cutAt(db.cuts)
+	}
 	if mode == tidying {
 		compressTables(o)
 	}

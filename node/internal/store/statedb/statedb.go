@@ -84,6 +84,7 @@ type DB struct {
 	note         string         // the last one that was read from the mark, or written to it
 	noteOutdated bool           // the disk may still have an earlier note that omits a log
 	compactions  compactionMode // of the next instance
+	cuts         [][]byte       // the keys at which the next instance ends its tables, sorted
 	refusal      error          // why nothing is written any more; nil if writes are accepted
 
 	// mu is held across I/O: shared by readers, and exclusively to replace the instance. A writer that has the turn

@@ -212,6 +212,33 @@ func TestEraseRemovesBytesFromEveryLevelAndLog(t *testing.T) {
 	}
 }
 
+// The last commits span all keys, as those of a node do.
+func TestEraseRewritesOnlyTheTablesOfItsPrefixes(t *testing.T) {
+	root := t.TempDir()
+	db := open(t, at(root))
+	must.Succeed(t, put(db, "/m/128/old", "secret in a deep table"))
+	fill(t, db, "/m/")
+	must.Succeed(t, db.Reclaim([]string{"/"}))
+	must.Succeed(t, put(db, "/a", "stays"), put(db, "/m/128/new", "secret in a wide table"), put(db, "/z", "stays"), db.Close())
+	db = open(t, at(root))
+	before := files(t, root)
+
+	must.Succeed(t, db.Erase([]string{"/m/128/"}))
+	if found := slices.Concat(filesWith(t, root, "secret"), filesWith(t, root, "/m/128/")); len(found) > 0 {
+		t.Errorf("the values or their keys are still in %v", found)
+	}
+	var all, rewritten int
+	for name, data := range files(t, root) {
+		all += len(data)
+		if before[name] == nil {
+			rewritten += len(data)
+		}
+	}
+	if rewritten > all/2 {
+		t.Errorf("%d of %d bytes were rewritten", rewritten, all)
+	}
+}
+
 func TestEraseKeepsTheKeysBetweenItsPrefixes(t *testing.T) {
 	root := t.TempDir()
 	db := open(t, at(root))
