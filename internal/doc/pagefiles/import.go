@@ -121,23 +121,47 @@ func (im *importer) check(ctx context.Context) error {
 	return freeNames(im.manifest.Pages, present)
 }
 
-// rehearse writes a page into a document in memory, since only its edits show whether it exceeds a limit.
+// rehearse writes a page into a document in memory, since only its edits show whether it exceeds a limit. The limits are
+// the same in a public document, which needs far fewer signatures, but holds no attachments.
 func rehearse(p Page, root *docvalue.Node) error {
-	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	first, head, err := crdt.CreatePrivate(key, crdt.PrivateGenesis{Recovery: replica.NewRecoveryKey().Card()})
+	err := rehearseIn(newPublic, p, root)
+	if errors.Is(err, crdt.ErrVersion) {
+		return rehearseIn(newPrivate, p, root)
+	}
+	return err
+}
+
+func rehearseIn(create func(ed25519.PrivateKey) (*crdt.Doc, error), p Page, root *docvalue.Node) error {
+	doc, err := create(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
 	if err != nil {
 		return err
 	}
+	version, _ := doc.Version()
+	empty := docvalue.New(docvalue.Object)
+	return doc.Transact(docvalue.Edit{Version: version, Base: empty, Draft: root, Now: empty, Formats: p.Formats}.Write)
+}
+
+func newPublic(key ed25519.PrivateKey) (*crdt.Doc, error) {
+	first, head, err := crdt.Create(key, crdt.Genesis{})
+	if err != nil {
+		return nil, err
+	}
+	doc := crdt.New(head.ID, commit.AuthorOf(key), nil)
+	_, err = doc.Apply([]block.Block{first}, []crdt.Head{head})
+	return doc, err
+}
+
+func newPrivate(key ed25519.PrivateKey) (*crdt.Doc, error) {
+	first, head, err := crdt.CreatePrivate(key, crdt.PrivateGenesis{Recovery: replica.NewRecoveryKey().Card()})
+	if err != nil {
+		return nil, err
+	}
 	doc := crdt.New(head.ID, commit.AuthorOf(key), nil)
 	if _, err := doc.Apply([]block.Block{first}, []crdt.Head{head}); err != nil {
-		return err
+		return nil, err
 	}
-	if _, head, err = doc.Rekey(key, 0); err != nil {
-		return err
-	}
-
-	empty := docvalue.New(docvalue.Object)
-	return doc.Transact(docvalue.Edit{Version: []commit.ID{head.ID}, Base: empty, Draft: root, Now: empty, Formats: p.Formats}.Write)
+	_, _, err = doc.Rekey(key, 0)
+	return doc, err
 }
 
 func (im *importer) blobByOldRoot(root, _ string) (commit.Blob, error) {
