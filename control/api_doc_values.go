@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/p2pnode/p2pnode/crdt"
@@ -172,15 +173,30 @@ func setTarget(ctx context.Context, d *replica.Doc, author commit.Author, path [
 
 // untyped reads a value in the plain form, and the path at which it is set. Only an object may replace the root.
 func (p *params) untyped(data []byte) (valueFunc, []string) {
-	v, err := docvalue.ParseUntyped(data)
-	if err != nil {
-		p.refuse("value", err)
+	parse := sync.OnceValues(func() (docvalue.Untyped, error) { return docvalue.ParseUntyped(data) })
+	size, isObject := docvalue.LeastSize(data), true
+	if size <= crdt.TransactionSizeMax { // a larger object is parsed only if the document has enough of it
+		v, err := parse()
+		if err != nil {
+			p.refuse("value", err)
+		}
+		isObject = v.IsObject()
 	}
 	var path []string
-	if !v.IsObject() || p.text("path") != "/" {
+	if !isObject || p.text("path") != "/" {
 		path = p.place()
 	}
-	return func(t docvalue.Target, tag docvalue.Tag) (*docvalue.Node, error) { return v.Like(t.Value(), tag) }, path
+
+	return func(t docvalue.Target, tag docvalue.Tag) (*docvalue.Node, error) {
+		if err := docvalue.CheckSize(size, t.Value()); err != nil {
+			return nil, err
+		}
+		v, err := parse()
+		if err != nil {
+			return nil, err
+		}
+		return v.Like(t.Value(), tag)
+	}, path
 }
 
 // docSet sets the JSON value at a path.
