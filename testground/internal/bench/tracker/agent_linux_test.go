@@ -5,10 +5,12 @@ package tracker
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"runtime/pprof"
@@ -21,6 +23,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
+	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/testground/internal/sysinfo"
@@ -67,6 +70,8 @@ type agent struct {
 	app     *app.App
 	keeper  *node.Node // in place of the app
 	space   *app.Workspace
+	view    *app.View[string]
+	feed    string // the checkpoint of the last Changes
 	profile *os.File
 }
 
@@ -138,8 +143,16 @@ func (a *agent) call(ctx context.Context, name string, args []string) (_ any, er
 		return a.historySize(ctx)
 	case "device":
 		return a.app.Device(), nil
-	case "dismiss":
-		return a.dismiss(ctx)
+	case "online":
+		a.app.SetOnline(args[0] == "true")
+		return nil, nil
+	case "lose":
+		return nil, a.lose(ctx, args[0])
+	case "rows":
+		result, err := a.view.Read(ctx, firstScreen())
+		return result.Total, err
+	case "watch rows":
+		return nil, watchEdit(ctx, a.space, a.view.Watch(ctx, firstScreen()))
 	case "heap":
 		return sysinfo.Heap(2), nil
 	case "profile":
@@ -150,12 +163,27 @@ func (a *agent) call(ctx context.Context, name string, args []string) (_ any, er
 
 func (a *agent) callWorkspace(ctx context.Context, name string, args []string) (any, error) {
 	switch w := a.space; name {
+	case "AddDevice":
+		return w.AddDevice(ctx, newCard(commit.Person(must.Get(a.app.Node().Docs()).Author())))
 	case "AddKeeper":
 		return nil, w.AddKeeper(ctx, args[0])
+	case "CatchUp":
+		return nil, w.CatchUp(ctx)
+	case "Changes":
+		return a.changes(ctx)
+	case "Confirm":
+		return nil, w.Confirm(ctx)
+	case "CopyIn":
+		return nil, a.copyPage(ctx, args[0])
+	case "CreateIn":
+		return nil, closed(app.CreateIn[page](ctx, w, args[0]))
 	case "Creator":
 		return w.Creator(ctx, args[0])
 	case "Delete":
 		return nil, w.Delete(ctx, args[0])
+	case "DeleteView":
+		a.view.Close()
+		return nil, w.DeleteView(ctx, "issues")
 	case "Docs":
 		return count(w.Docs(ctx))
 	case "Export":
@@ -168,18 +196,36 @@ func (a *agent) callWorkspace(ctx context.Context, name string, args []string) (
 		return count(w.Import(ctx, args[0]))
 	case "Invite":
 		return w.Invite(ctx, app.Write)
+	case "InviteCard":
+		return w.InviteCard(ctx, newCard(commit.Person{}), app.Write)
+	case "LateWork":
+		return count(w.LateWork(ctx))
 	case "Leave":
 		return w.Leave(ctx, app.LeaveOptions{})
+	case "LoadIn":
+		return nil, closed(app.LoadIn[page](ctx, w, args[0]))
 	case "LostWork":
 		return w.LostWork(ctx)
 	case "Members":
 		return count(w.Members(ctx))
+	case "Merge":
+		return w.Merge(ctx, args[0])
+	case "OpenView":
+		return a.openView(ctx)
+	case "OwnNewDocs":
+		return nil, w.OwnNewDocs(ctx)
 	case "Ownership":
 		return w.Ownership(ctx)
+	case "Peers":
+		return count(w.Peers(ctx))
 	case "Pending":
 		return count(w.Pending(ctx))
 	case "Purge":
 		return nil, w.Purge(ctx, args[0])
+	case "Reapply":
+		return w.Reapply(ctx, args[0])
+	case "Remove":
+		return a.dismiss(ctx)
 	case "Rename":
 		return nil, w.Rename(ctx, args[0], args[1])
 	case "Restore":
@@ -202,17 +248,104 @@ func (a *agent) callWorkspace(ctx context.Context, name string, args []string) (
 		return count(w.Trash(ctx))
 	case "Twins":
 		return count(w.Twins(ctx))
+	case "Unconfirmed":
+		return w.Unconfirmed(ctx)
+	case "Unlist":
+		return nil, w.Unlist(ctx, args[0])
 	case "VoidRemovals":
 		return count(w.VoidRemovals(ctx))
 	case "WaitDelivered":
 		return nil, w.WaitDelivered(ctx)
 	case "WaitKept":
 		return nil, w.WaitKept(ctx)
+	case "Watch":
+		return nil, watchEdit(ctx, w, w.Watch(ctx))
+	case "WatchMembers":
+		for m, err := range w.WatchMembers(ctx) {
+			return len(m.Members), err
+		}
 	}
 	return nil, errors.New("no such call")
 }
 
 func count[T any](list []T, err error) (int, error) { return len(list), err }
+
+func closed(d *app.Doc[page], err error) error {
+	if err == nil {
+		d.Close()
+	}
+	return err
+}
+
+// newCard returns the card of a device that never appears.
+func newCard(of commit.Person) string {
+	_, key, err := ed25519.GenerateKey(nil)
+	must.Do(err)
+	return commit.NewCard(key, of).String()
+}
+
+func (a *agent) copyPage(ctx context.Context, name string) error {
+	d, err := app.LoadIn[page](ctx, a.space, name)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return closed(app.CopyIn(ctx, a.space, d, "copy of "+name))
+}
+
+// lose leaves an entry without its page. The device must be offline.
+func (a *agent) lose(ctx context.Context, name string) error {
+	d, err := app.CreateIn[page](ctx, a.space, name)
+	if err != nil {
+		return err
+	}
+	d.Close()
+	return a.app.Forget(ctx, d.ID())
+}
+
+// changes counts the pages that the feed yields since the last call.
+func (a *agent) changes(ctx context.Context) (pages int, _ error) {
+	for batch, err := range a.space.Changes(ctx, a.feed) {
+		pages, a.feed = pages+len(batch.Pages), batch.Checkpoint
+		if err != nil || !batch.More {
+			return pages, err
+		}
+	}
+	return pages, ctx.Err()
+}
+
+func firstScreen() app.Range { return app.Range{Prefix: app.Key{"open"}, Limit: 50} }
+
+// openView waits until the view is current, and counts the open pages.
+func (a *agent) openView(ctx context.Context) (_ int, err error) {
+	a.view, err = app.OpenView(a.space, "issues", func(p app.Page[page], add func(string, ...any)) {
+		add(p.Value.Title, p.Value.Status, app.Desc(p.Edited.Time))
+	}, app.ViewOptions{Version: "1"})
+	if err != nil {
+		return 0, err
+	}
+	result, err := a.view.Read(ctx, firstScreen())
+	return result.Total, err
+}
+
+// watchEdit takes a watch's first result, reopens a page under a new title, and waits for the next result.
+func watchEdit[T any](ctx context.Context, w *app.Workspace, watch iter.Seq2[T, error]) error {
+	d, err := app.LoadIn[page](ctx, w, "page3")
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	next, stop := iter.Pull2(watch)
+	defer stop()
+	if _, err, _ := next(); err != nil {
+		return err
+	}
+	if _, err := d.Update(ctx, func(p *page) error { p.Title, p.Status = p.Title+"!", "open"; return nil }); err != nil {
+		return err
+	}
+	_, err, _ = next()
+	return err
+}
 
 // keep starts a keeper for an owner, and returns its address.
 func (a *agent) keep(ctx context.Context, owner string) (addr string, err error) {

@@ -6,11 +6,14 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/p2pnode/p2pnode/crdt/app"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/testground/internal/bench/score"
 )
@@ -38,10 +41,14 @@ const (
 )
 
 // A table prints the costs of each step in Markdown.
-type table struct{ *lan }
+type table struct {
+	*lan
+	timed map[string]bool // the calls that have a row
+}
 
 // row makes a call, and waits for the work that it causes.
 func (b table) row(name string, d *device, rest int, call string, args ...string) costs {
+	b.timed[call] = true
 	b.profile(name)
 	before, began := b.costs(), time.Now()
 	d.do(call, args...)
@@ -81,12 +88,12 @@ func (b table) call(d *device, rest int, name string, args ...string) {
 	b.row(name, d, rest, name, args...)
 }
 
-// TestTracker follows a workspace from its first page to the removal of its keeper.
+// TestTracker follows a workspace from its first page to its import into another.
 func TestTracker(t *testing.T) {
 	if *pagesFlag == 0 {
 		t.Skip("needs -tracker.pages")
 	}
-	b, pages := table{openLAN(t)}, strconv.Itoa(*pagesFlag)
+	b, pages := table{openLAN(t), make(map[string]bool)}, strconv.Itoa(*pagesFlag)
 	ann, bob, cy, keeper := b.add("ann"), b.add("bob"), b.add("cy"), b.add("keeper")
 	keeperAddr := keeper.do("keep", ann.do("open"))
 	bob.do("open")
@@ -115,7 +122,9 @@ func TestTracker(t *testing.T) {
 
 	b.idle(bob)
 	b.smallCalls(ann)
-	b.row("restart", bob, afterEdits, "restart")
+	b.call(ann, afterEdits, "Reapply", key)
+	b.callsAfterAbsence(ann, bob)
+	b.feedAndView(bob)
 	b.row("load all pages", bob, atOnce, "list")
 	t.Logf("the heap after that has %.0f MB", must.Get(strconv.ParseFloat(bob.do("heap"), 64))/1e6)
 
@@ -123,16 +132,54 @@ func TestTracker(t *testing.T) {
 	b.call(ann, afterEdits, "Export", export)
 	b.call(cy, afterMembers, "Leave")
 	b.call(ann, afterMembers, "SetRole", bob.do("device"))
-	erased := b.row("remove the keeper", ann, afterMembers, "dismiss")
+	erased := b.row("remove the keeper", ann, afterMembers, "Remove")
 	b.print("the keeper's part of that", 0, erased[keeper], erased.sum())
 	if kept := keeper.do("kept"); kept != "0" {
 		t.Errorf("the removed keeper still has %s documents", kept)
 	}
+	b.call(ann, afterMembers, "AddKeeper", keeperAddr)
 	b.call(bob, afterMembers, "TakeOver", ann.do("device"), key)
 	b.call(ann, afterEdits, "Forget")
+	b.call(bob, afterMembers, "InviteCard")
+	b.call(bob, afterMembers, "AddDevice")
 
 	cy.do("create")
 	b.call(cy, afterEdits, "Import", export)
+
+	for method := range reflect.TypeFor[*app.Workspace]().Methods() {
+		isFree := slices.Contains([]string{"Close", "ID", "RecoveryKey", "Replica"}, method.Name)
+		if !isFree && !b.timed[method.Name] {
+			t.Errorf("Workspace.%s has no row", method.Name)
+		}
+	}
+}
+
+// callsAfterAbsence makes the calls that tidy up after a member who was offline.
+func (b table) callsAfterAbsence(d, absent *device) {
+	absent.do("online", "false")
+	absent.do("CreateIn", "twin")
+	absent.do("lose", "lost")
+	b.call(d, afterEdits, "CreateIn", "twin")
+	absent.do("online", "true")
+	b.call(absent, afterEdits, "CatchUp")
+	b.call(d, afterEdits, "Unlist", "lost")
+	if twins := d.do("Twins"); twins != "1" {
+		b.t.Errorf("%s has %s twins to merge", d.name, twins)
+	}
+	b.call(d, afterEdits, "Merge", "twin")
+}
+
+// feedAndView reads both for the first time, after an edit, and after a restart.
+func (b table) feedAndView(d *device) {
+	b.row("Changes of all pages", d, afterEdits, "Changes")
+	b.row("OpenView for the first time", d, afterEdits, "OpenView")
+	b.row("View.Read", d, atOnce, "rows")
+	b.row("View.Watch of an edit", d, afterEdits, "watch rows")
+	b.row("Watch of an edit", d, afterEdits, "Watch")
+	b.row("Changes of one page", d, afterEdits, "Changes")
+	b.row("restart", d, afterEdits, "restart")
+	b.row("OpenView after that", d, afterEdits, "OpenView")
+	b.call(d, afterEdits, "DeleteView")
 }
 
 // idle prints the average of a minute in which nothing happens.
@@ -154,12 +201,14 @@ func (b table) idle(d *device) {
 // smallCalls makes the calls that change at most one page or entry.
 func (b table) smallCalls(d *device) {
 	for _, name := range strings.Fields(`Docs Members FormerMembers Title Trash Twins Pending VoidRemovals LostWork Ownership Settle
-		Status WaitDelivered WaitKept`) {
+		Status WaitDelivered WaitKept Peers LateWork Unconfirmed Confirm OwnNewDocs WatchMembers`) {
 		b.call(d, atOnce, name)
 	}
 	b.call(d, atOnce, "Creator", "page2")
+	b.call(d, atOnce, "LoadIn", "page2")
 	b.rest(afterEdits)
 
+	b.call(d, afterEdits, "CopyIn", "page2")
 	b.call(d, afterEdits, "Invite")
 	b.call(d, afterEdits, "SetTitle", "Tracker")
 	b.call(d, afterEdits, "SetName", "Ann")
