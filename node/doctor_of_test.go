@@ -7,8 +7,13 @@ import (
 	"time"
 
 	"github.com/ipfs/go-cid"
+	"github.com/libp2p/go-libp2p"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/node"
 	"github.com/p2pnode/p2pnode/unixfs"
 )
@@ -97,6 +102,20 @@ func TestDoctorPeer(t *testing.T) {
 	state(t, all, "address", node.FindingWarning, "refuses connections")
 	state(t, all, "path", node.FindingProblem, "refuses connections")
 	state(t, about(t, n, n.ID().String()), "path", node.FindingOK, "itself")
+}
+
+// A node accepts connections a moment before its exchange runs, and then pushes its longer list of protocols.
+func TestDoctorAwaitsTheProtocolsOfAStartingPeer(t *testing.T) {
+	starting := must.Get(libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0")))
+	defer starting.Close()
+	all := make(map[string]node.Finding)
+	for f := range online(t, node.Options{}).DoctorPeer(t.Context(), *host.InfoFromHost(starting)) {
+		all[f.Name] = f
+		if f.Name == "ping" {
+			starting.SetStreamHandler(exchange.Protocols()[0], func(s network.Stream) { s.Reset() })
+		}
+	}
+	state(t, all, "program", node.FindingOK, "block exchange")
 }
 
 func TestDoctorOfNothing(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
@@ -18,14 +19,19 @@ import (
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/exchange"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/dialerr"
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
 	"github.com/p2pnode/p2pnode/node/internal/host/nat"
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 )
 
-// pingTime is how long a peer gets to answer a ping.
-const pingTime = 5 * time.Second
+const (
+	// pingTime is how long a peer gets to answer a ping.
+	pingTime = 5 * time.Second
+	// startTime is how long after a connection has opened a peer may still be starting its block exchange.
+	startTime = 2 * time.Second
+)
 
 // Peer checks how a peer is reached, or why it is not, and yields each finding as soon as it is known. A peer
 // without addresses is looked up in the DHT. It takes diagnoseTime at most.
@@ -75,7 +81,7 @@ func (d *Doctor) Peer(ctx context.Context, ai peer.AddrInfo) iter.Seq[Finding] {
 				return
 			}
 		}
-		_ = next("ping", d.checkPing(ctx, conn)) && next("program", d.checkProgram(ai.ID)) &&
+		_ = next("ping", d.checkPing(ctx, conn)) && next("program", d.checkProgram(ctx, conn)) &&
 			next("network", d.checkMember(ai.ID)) && next("clock", d.checkPeerClock(ai.ID))
 	}
 }
@@ -164,8 +170,28 @@ func (d *Doctor) checkPing(ctx context.Context, c network.Conn) Finding {
 	return f
 }
 
-// checkProgram reports a peer's agent version and protocols.
-func (d *Doctor) checkProgram(p peer.ID) Finding {
+// awaitExchange gives the peer of a new connection time to list a block exchange protocol. A node accepts connections
+// before all its protocols run, and pushes the later ones.
+func (d *Doctor) awaitExchange(ctx context.Context, c network.Conn) {
+	ctx, cancel := context.WithDeadline(ctx, c.Stat().Opened.Add(startTime))
+	defer cancel()
+	pushes, err := d.Host.EventBus().Subscribe(new(event.EvtPeerProtocolsUpdated))
+	if err != nil {
+		return // the present list counts
+	}
+	defer pushes.Close()
+	for {
+		listed, _ := d.Host.Peerstore().SupportsProtocols(c.RemotePeer(), exchange.Protocols()...) // none after an error
+		if len(listed) > 0 || !notify.Wait(ctx, pushes.Out()) {
+			return
+		}
+	}
+}
+
+// checkProgram reports the agent version and protocols of a connection's peer.
+func (d *Doctor) checkProgram(ctx context.Context, c network.Conn) Finding {
+	d.awaitExchange(ctx, c)
+	p := c.RemotePeer()
 	agent := "an unnamed program"
 	if v, err := d.Host.Peerstore().Get(p, "AgentVersion"); err == nil {
 		if name, _ := v.(string); name != "" {
