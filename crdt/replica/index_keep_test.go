@@ -1,6 +1,8 @@
 package replica_test
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -135,8 +137,13 @@ func TestLinkedDeviceRefusesAKeepersOlderBase(t *testing.T) {
 		stale = l.person(4, replica.Options{Store: stale.store, Keep: serving})
 		l.connect(phone, stale)
 		settle()
-		if phone.has(d) != nil {
-			l.t.Fatal("the phone has taken a base that lacks a listed amendment")
+		// The phone asks again at random times, and lists the document until it has checked the answer.
+		if attempt := phone.has(d); attempt != nil {
+			ctx, cancel := context.WithTimeout(l.ctx, time.Second)
+			defer cancel()
+			if err := attempt.Wait(ctx, commit.ID{1}); !errors.Is(err, replica.ErrUnknown) {
+				l.t.Fatal("the phone has taken a base that lacks a listed amendment")
+			}
 		}
 		l.comeBack(1, laptop, stale).quit()
 		time.Sleep(15 * time.Minute) // of virtual time, for the phone's backoff
