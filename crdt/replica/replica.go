@@ -89,7 +89,7 @@ const (
 	// DocsMax is the maximum number of documents of version 1. Each uses a gossip topic, and topics per
 	// peer are limited.
 	DocsMax = 200
-	// PrivateDocsMax is the maximum number of private documents. An idle one takes about 3 kB of memory.
+	// PrivateDocsMax is the maximum number of private documents. An idle one takes about 2 kB of memory.
 	PrivateDocsMax = 50_000
 	// NameSizeMax is the maximum length of a document's name in bytes.
 	NameSizeMax = stored.NameSizeMax
