@@ -44,6 +44,10 @@ type HandlerOptions[T any] struct {
 	Calls map[string]Call
 	// Feeds are the changing values that a page may watch, by name, such as a [View].
 	Feeds map[string]Feed
+
+	// Explain returns the message that a page gets for any error of the above. Default: the error's own, which is written
+	// for programmers and may name a command.
+	Explain func(error) string
 }
 
 // Handler connects the pages in this machine's browser to an app. It serves their client at /p2pnode/client.js, and one
@@ -58,6 +62,7 @@ type Handler struct {
 // NewHandler returns a Handler, which must be closed.
 func NewHandler[T any](o HandlerOptions[T]) *Handler {
 	b := bridge.Options{Token: cmp.Or(o.Token, rand.Text()), Calls: make(map[string]bridge.Call), Feeds: make(map[string]bridge.Feed)}
+	b.Explain = o.Explain
 	for name, call := range o.Calls {
 		b.Calls[name] = bridge.Call(call)
 	}

@@ -50,6 +50,8 @@ type Options struct {
 	Open  func(ctx context.Context, name string) (*Doc, error)
 	Calls map[string]Call
 	Feeds map[string]Feed
+	// Explain returns the message that a page gets for an error. Default: the error's own.
+	Explain func(error) string
 }
 
 // Server serves the paths below [Prefix]. It is safe for concurrent use.
@@ -66,6 +68,9 @@ type Server struct {
 
 // New returns a Server, which must be closed.
 func New(o Options) *Server {
+	if o.Explain == nil {
+		o.Explain = error.Error
+	}
 	s := &Server{options: o, mux: http.NewServeMux(), sockets: make(chan struct{}, socketsMax), editors: make(map[string]*editor)}
 	s.receipts, _ = simplelru.NewLRU[string, *receipt](receiptsMax, nil) // the size is positive
 	s.mux.HandleFunc("GET "+Prefix+"{module}", serveModule)

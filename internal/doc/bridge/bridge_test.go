@@ -201,6 +201,19 @@ func TestARepeatedEditAppliesOnce(t *testing.T) {
 	}
 }
 
+func TestTheAppExplainsErrors(t *testing.T) {
+	d := newDevice(t, nil)
+	p := d.newTab()
+	response := must.Get(http.Post(d.url+"/p2pnode/files/"+editorID, "", strings.NewReader(strings.Repeat("x", 101))))
+	defer response.Body.Close()
+
+	for _, got := range []string{string(must.Get(io.ReadAll(response.Body))), p.ask("open", "other", "null").Error.Message} {
+		if !strings.HasPrefix(got, "explained: ") {
+			t.Errorf("the page gets %q", got)
+		}
+	}
+}
+
 func TestAttachments(t *testing.T) {
 	d := newDevice(t, nil)
 	send := func(method, path, body string) (*http.Response, string) {

@@ -93,6 +93,12 @@ func (d *device) restart() {
 		Feeds: map[string]app.Feed{"note": app.FeedOf(func(ctx context.Context, _ struct{}) iter.Seq2[app.Snapshot[Note], error] {
 			return d.doc.Watch(ctx)
 		})},
+		Explain: func(err error) string {
+			if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge || errors.Is(err, app.ErrUnknown) {
+				return "explained: " + err.Error()
+			}
+			return err.Error()
+		},
 	}))
 }
 

@@ -37,7 +37,7 @@ func (s *Server) withFiles(serve func(http.ResponseWriter, *http.Request, *edito
 			return
 		}
 		if err := serve(w, r, e); err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
+			http.Error(w, s.options.Explain(err), http.StatusBadRequest)
 		}
 	}
 }

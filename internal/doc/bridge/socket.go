@@ -60,16 +60,16 @@ type failure struct {
 // errLost marks the error of an exchange that the page must repeat.
 var errLost = errors.New("try again")
 
-func failureOf(err error) *failure {
+func (s *Server) failureOf(err error) *failure {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, errLost):
-		return &failure{err.Error(), "lost"}
+		return &failure{s.options.Explain(err), "lost"}
 	case errors.Is(err, doctree.ErrVersion):
-		return &failure{err.Error(), "version"}
+		return &failure{s.options.Explain(err), "version"}
 	}
-	return &failure{err.Error(), "refused"}
+	return &failure{s.options.Explain(err), "refused"}
 }
 
 // A socket is the connection of one tab.
@@ -124,13 +124,13 @@ func (s *socket) run(ctx context.Context) {
 
 		ctx, err := s.begin(ctx, q.ID)
 		if err != nil {
-			s.send(reply{ID: q.ID, Done: true, Error: failureOf(fmt.Errorf("%w, and %w", err, errLost))})
+			s.send(reply{ID: q.ID, Done: true, Error: s.server.failureOf(fmt.Errorf("%w, and %w", err, errLost))})
 			continue
 		}
 		requests.Go(func() {
 			result, err := s.server.serve(ctx, q, func(item any) { s.send(reply{ID: q.ID, Value: item}) })
 			s.end(q.ID)
-			s.send(reply{ID: q.ID, Done: true, Value: result, Error: failureOf(err)})
+			s.send(reply{ID: q.ID, Done: true, Value: result, Error: s.server.failureOf(err)})
 		})
 	}
 }
