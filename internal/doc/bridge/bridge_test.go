@@ -102,6 +102,8 @@ func TestAPageUsesOnlyWhatIsOffered(t *testing.T) {
 	base := fmt.Sprintf(`"base": %q, `, d.version())
 	for i, c := range []struct{ op, name, args, want string }{
 		{"open", "other", "null", "other"},
+		{"open", "note", "1", "undo history"},
+		{"open", "note", `"` + strings.Repeat("x", 65) + `"`, "undo history"},
 		{"call", "other", "null", "does not offer"},
 		{"call", "double", `"x"`, "read arguments"},
 		{"feed", "other", "null", "does not offer"},

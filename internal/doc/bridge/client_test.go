@@ -88,6 +88,20 @@ func TestClient(t *testing.T) {
 	p.Eval("stop(); doc.undo()")
 	p.See("[doc.get().value.Count, doc.get().redo, counts.at(-1), doc.sync.get()?.delivered]", []any{0, 1, 2, true})
 
+	t.Log("a named undo history outlasts its Doc, and no other has its steps")
+	p.Eval(`(async () => {
+		const first = client.open("note", { history: "tab" });
+		await first.edit("add", 5);
+		first.close();
+	})()`)
+	p.See("[doc.get().value.Count, doc.get().undo]", []int{5, 0})
+	p.Eval(`(async () => {
+		const second = client.open("note", { history: "tab" });
+		await second.undo();
+		second.close();
+	})()`)
+	p.See("doc.get().value.Count", 0)
+
 	t.Log("line ends of Windows")
 	reset("a\r\nb\r\n")
 	p.choose(3, 3)

@@ -95,7 +95,7 @@ func (e *editor) exchange(ctx context.Context, q exchange, doubtful bool) (*answ
 	}
 
 	var version string // the latest, unless an action makes one
-	undoer := e.doc.Undoer(e.id)
+	undoer := e.doc.Undoer(e.history)
 	if q.Action != "" {
 		undoer.Select(cursors)
 		if version, err = e.act(ctx, q, screen, doubtful); err != nil {
@@ -124,8 +124,8 @@ func (e *editor) lostIfClosed(err error) error {
 
 // act makes an exchange's action, and returns its version, or "" if there was nothing to do.
 func (e *editor) act(ctx context.Context, q exchange, screen screen, doubtful bool) (version string, err error) {
-	undoer := e.doc.Undoer(e.id)
-	edit := doctree.Edit{Base: q.Base, Origin: e.id, Undoer: undoer}
+	undoer := e.doc.Undoer(e.history)
+	edit := doctree.Edit{Base: q.Base, Origin: e.history, Undoer: undoer}
 	switch {
 	case q.Action == "type":
 		if q.NewGroup {

@@ -45,9 +45,9 @@ func (s *Server) withFiles(serve func(http.ResponseWriter, *http.Request, *edito
 // upload answers with the JSON of the new attachment, which lacks its key.
 func upload(w http.ResponseWriter, r *http.Request, e *editor) error {
 	query := r.URL.Query()
-	edit := doctree.Edit{Origin: e.id}
+	edit := doctree.Edit{Origin: e.history}
 	if query.Get("undoable") == "true" {
-		edit.Undoer = e.doc.Undoer(e.id)
+		edit.Undoer = e.doc.Undoer(e.history)
 		edit.Undoer.EndGroup()
 		defer edit.Undoer.EndGroup()
 	}

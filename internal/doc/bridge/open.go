@@ -40,9 +40,10 @@ type Doc struct {
 	Files  *Files
 }
 
-// An editor is a document that one page has open. Its ID outlasts a connection, and names its undo history and receipt.
+// An editor is a document that one page has open. Its ID outlasts a connection, and names its receipt.
 type editor struct {
 	id      string
+	history string // names its undo history, and is the origin of its edits
 	doc     *Doc
 	receipt *receipt
 	room    *room
@@ -55,10 +56,15 @@ type notice struct {
 }
 
 // open keeps a document open for an editor, and sends a notice after each change of its content or its people.
-func (s *Server) open(ctx context.Context, name, id string, send func(any)) error {
+func (s *Server) open(ctx context.Context, name, id string, args json.RawMessage, send func(any)) error {
 	if len(id) < idSizeMin || len(id) > idSizeMax {
 		return fmt.Errorf("open %.80q: the editor's ID must have %d to %d bytes", name, idSizeMin, idSizeMax)
 	}
+	history := id
+	if len(args) > 0 && (json.Unmarshal(args, &history) != nil || len(history) > idSizeMax) {
+		return fmt.Errorf("open %.80q: the undo history's name must be a string of at most %d bytes", name, idSizeMax)
+	}
+
 	doc, err := s.options.Open(ctx, name)
 	if err != nil {
 		return err
@@ -69,7 +75,7 @@ func (s *Server) open(ctx context.Context, name, id string, send func(any)) erro
 	defer watchers.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	e := &editor{id: id, doc: doc, room: &room{doc: doc.Doc, session: rand.Text()}, stop: stop}
+	e := &editor{id: id, history: history, doc: doc, room: &room{doc: doc.Doc, session: rand.Text()}, stop: stop}
 	s.add(e)
 	defer s.remove(e)
 

@@ -30,7 +30,7 @@ const (
 //	op        name         args         items         result
 //	call      of the call  its own                    its own
 //	feed      of the feed  its own      its own
-//	open      of the doc                notices
+//	open      of the doc   a history    notices
 //	status                              Doc.Status
 //	exchange               an exchange                an answer
 //	cancel    ends the request with the same ID
@@ -178,7 +178,7 @@ func (s *Server) serve(ctx context.Context, q request, send func(any)) (result a
 	case q.Op == "feed" && feed != nil:
 		return nil, feed(ctx, q.Args, send)
 	case q.Op == "open" && s.options.Open != nil:
-		return nil, s.open(ctx, q.Name, q.Editor, send)
+		return nil, s.open(ctx, q.Name, q.Editor, q.Args, send)
 	case q.Op == "status":
 		return nil, s.status(ctx, q.Editor, send)
 	case q.Op == "exchange":

@@ -28,8 +28,8 @@ export function connect({ token = takeToken() } = {}) {
     get: state.get,
     call: (name, args) => socket.ask({ op: "call", name, args }),
 
-    open(name = "", { typingPause = 0 } = {}) {
-      const doc = new Doc(socket, name, typingPause, () => docs.delete(doc));
+    open(name = "", options = {}) {
+      const doc = new Doc(socket, name, options, () => docs.delete(doc));
       docs.add(doc);
       doc.subscribe(update);
       return doc;

@@ -72,15 +72,15 @@ export class Doc {
   /**
    * @param {Socket} socket
    * @param {string} name
-   * @param {number} typingPause
+   * @param {api.OpenOptions} options
    * @param {() => void} onClosed
    */
-  constructor(socket, name, typingPause, onClosed) {
+  constructor(socket, name, { typingPause = 0, history }, onClosed) {
     this.#typingPause = typingPause;
     this.#socket = socket;
     this.#onClosed = onClosed;
     this.#stop = socket.follow(
-      { op: "open", name, editor: this.#editor },
+      { op: "open", name, editor: this.#editor, args: history },
       (notice) => this.#notice(notice),
       (error) => this.#disconnect(error?.code === "lost" ? undefined : error),
     );

@@ -16,16 +16,20 @@ export interface Store<T> {
 
 export interface Client extends Store<ClientState> {
   /** Opens a document, with an undo history and a presence of its own. */
-  open<T = any, P = any>(name?: string, options?: {
-    /** The milliseconds that typing gathers before it is saved, which makes fewer commits. Default: 0. */
-    typingPause?: number;
-  }): Doc<T, P>;
+  open<T = any, P = any>(name?: string, options?: OpenOptions): Doc<T, P>;
   /** Runs one of HandlerOptions.Calls. It fails without a connection, and is never repeated. */
   call<R = any>(name: string, args?: unknown): Promise<R>;
   /** Follows one of HandlerOptions.Feeds, such as a view, while the store has subscribers. */
   watch<V = any>(name: string, args?: unknown): Store<{ value?: V; error?: Failure }>;
   /** Disconnects for good. Unsaved edits are lost. */
   close(): void;
+}
+
+export interface OpenOptions {
+  /** The milliseconds that typing gathers before it is saved, which makes fewer commits. Default: 0. */
+  typingPause?: number;
+  /** Names the undo history, in up to 64 bytes, so that it goes on after a reload. Default: a new history. */
+  history?: string;
 }
 
 export interface ClientState {
