@@ -51,6 +51,20 @@ func (w window) click(element string) {
 	w.mouse(element, "mousePressed", "mouseReleased")
 }
 
+// doubleClick makes its second click once an expression is true, as a slow hand would, at the place of the first.
+func (w window) doubleClick(element, between string) {
+	w.t.Helper()
+	x, y := w.point(element)
+	click := func(count int) {
+		for _, typ := range []string{"mouseMoved", "mousePressed", "mouseReleased"} {
+			w.Call("Input.dispatchMouseEvent", object{"type": typ, "x": x, "y": y, "button": "left", "clickCount": count})
+		}
+	}
+	click(1)
+	w.See(between, true)
+	click(2)
+}
+
 func (w window) drag(from, to string) {
 	w.t.Helper()
 	w.mouse(from, "mousePressed")

@@ -22,18 +22,24 @@ import (
 )
 
 func main() {
-	if err := run(app.Options{}); err != nil {
+	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "board:", err)
 		os.Exit(1)
 	}
 }
 
-func run(o app.Options) error {
+func run() error {
+	var o app.Options
 	config, _ := os.UserConfigDir() // or else the current folder
 	dir := flag.String("dir", filepath.Join(config, "p2pnode-board"), "`folder` for this device's key and boards")
 	port := flag.String("port", "8420", "`port` of the page, on 127.0.0.1")
 	ticket := flag.String("join", "", "join the workspace of this `ticket`")
 	flag.BoolVar(&o.Internet, "internet", false, "meet members behind NAT through the public IPFS network")
+	flag.BoolVar(&o.NoMDNS, "no-mdns", false, "do not look for members on the local network")
+	flag.Func("listen", "listen for members at this `multiaddr`, and not on all interfaces; may be repeated", func(addr string) error {
+		o.Listen = append(o.Listen, addr)
+		return nil
+	})
 	flag.Parse()
 	if flag.NArg() > 0 {
 		return errors.New("unexpected argument; pass a ticket with -join")

@@ -18,10 +18,11 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/p2pnode/p2pnode/crdt/app"
+	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
-// TestMain makes the test binary a board on loopback, so that a test can kill and restart one.
+// TestMain makes the test binary a board, so that a test can kill and restart one.
 func TestMain(m *testing.M) {
 	if os.Getenv("BOARD_PROCESS") == "" {
 		os.Exit(m.Run())
@@ -30,7 +31,7 @@ func TestMain(m *testing.M) {
 		io.Copy(io.Discard, os.Stdin) // until the test has ended
 		os.Exit(1)
 	}()
-	if err := run(app.Options{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, NoMDNS: true}); err != nil {
+	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -46,9 +47,11 @@ type process struct {
 	printed string // before the URL
 }
 
+// start starts a board on loopback.
 func start(t *testing.T, dir string, args ...string) *process {
 	t.Helper()
-	p := &process{t: t, dir: dir, cmd: exec.Command(os.Args[0], append([]string{"-dir", dir, "-port", "0"}, args...)...)}
+	args = append([]string{"-dir", dir, "-port", "0", "-listen", "/ip4/127.0.0.1/tcp/0", "-no-mdns"}, args...)
+	p := &process{t: t, dir: dir, cmd: exec.Command(os.Args[0], args...)}
 	p.cmd.Env, p.cmd.Stderr = append(os.Environ(), "BOARD_PROCESS=1"), os.Stderr
 	_, err := p.cmd.StdinPipe()
 	must.Succeed(t, err)
@@ -155,6 +158,9 @@ func TestJoinByFlagAndReopen(t *testing.T) {
 	ann := start(t, t.TempDir())
 	_, id, _ := ann.open("")
 	ticket := must.Get(ann.call("invite", id, ""))
+	if addrs := must.Get(replica.ParseTicket(ticket)).Peer.Addrs; len(addrs) != 1 || !strings.HasPrefix(addrs[0].String(), "/ip4/127.0.0.1/tcp/") {
+		t.Errorf("with -listen, the ticket has the addresses %v", addrs)
+	}
 	bob := start(t, t.TempDir(), "-join", ticket)
 	if !strings.Contains(ann.printed, "recovery key") || bob.printed != "" || bob.url.Fragment != id {
 		t.Errorf("the creator has printed %q, and the joiner %q and %s", ann.printed, bob.printed, bob.url)
@@ -190,8 +196,11 @@ func TestDeleteRestoreAndLeave(t *testing.T) {
 	if next, _ := call(ann, first, "delete-board", ""); next != second {
 		t.Errorf("the deletion leads to %s, want %s", next, second)
 	}
-	if _, shown, _ := ann.open(first); shown != second {
+	if _, shown, _ := ann.open(first); shown != first {
 		t.Errorf("the link of a deleted board opens %s", shown)
+	}
+	if _, shown, _ := ann.open("unknown"); shown != second {
+		t.Errorf("the link of an unknown board opens %s", shown)
 	}
 	call(ann, second, "restore-board", first)
 	if _, shown, items := ann.open(first); shown != first || len(items) != 3 {

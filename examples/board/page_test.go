@@ -14,6 +14,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 
 	"github.com/p2pnode/p2pnode/internal/testbed/chromium"
+	"github.com/p2pnode/p2pnode/node"
 )
 
 // A user is a window on the page of a process.
@@ -22,8 +23,8 @@ type user struct {
 	process *process
 }
 
-func newUser(t *testing.T, b *chromium.Browser, name, scheme string) *user {
-	u := &user{window{b.NewWindow(), t}, start(t, t.TempDir())}
+func newUser(t *testing.T, b *chromium.Browser, dir, name, scheme string) *user {
+	u := &user{window{b.NewWindow(), t}, start(t, dir)}
 	u.Resize(1280, scheme)
 	u.load("Page.navigate", object{"url": u.process.url.String()})
 	u.enter(`$("#name")`, name)
@@ -84,7 +85,7 @@ func (p pair) reset(text string) {
 func TestTwoPeople(t *testing.T) {
 	testbed.Long(t)
 	b := chromium.Start(t)
-	p := pair{t, newUser(t, b, "Ann", "light"), newUser(t, b, "Bob", "dark")}
+	p := pair{t, newUser(t, b, t.TempDir(), "Ann", "light"), newUser(t, b, t.TempDir(), "Bob", "dark")}
 	for _, step := range []struct {
 		name string
 		run  func()
@@ -116,7 +117,7 @@ func (p pair) invite() {
 	bob.click(`$("#boards")`)
 	bob.Write("junk")
 	bob.click(`$("#join")`)
-	bob.See(`$("#join-error").innerText.includes("ticket")`, true)
+	bob.See(`$("#join-error").innerText`, "You have not joined: that is not a ticket from Invite; copy all of it, and paste it again")
 	bob.Look("join")
 	bob.Eval(`$("#pasted").value = $1`, ticket)
 	bob.load("Runtime.evaluate", object{"expression": `$("#join").click()`})
@@ -214,6 +215,9 @@ func (p pair) partition() {
 	bob.Look("wide-dark")
 	ann.Resize(390, "light")
 	ann.Look("narrow-light")
+	ann.Resize(320, "light")
+	ann.See(`$("#title").scrollWidth <= $("#title").clientWidth`, true)
+	ann.Look("phone")
 	ann.Resize(1280, "light")
 }
 
@@ -345,21 +349,41 @@ func (p pair) kill() {
 func (p pair) boards() {
 	ann, bob := p.ann, p.bob
 	p.see(`card("Pack").querySelector(".author").textContent`, "Added by Ann")
-	bob.load("Runtime.evaluate", object{"expression": `$("#new-board input").value = "Packing"; $("#new-board").requestSubmit()`})
+
+	// A double click and a held key each delete one card.
+	const todo = `all(".card .title", column("To do")).map((e) => e.textContent)`
+	before := bob.Eval(todo).([]any)
+	first := fmt.Sprintf("card(%q)", before[0])
+	bob.doubleClick(first+`.querySelector("[data-action=delete]")`, "!"+first)
+	bob.Eval(fmt.Sprintf("card(%q).focus()", before[1]))
+	bob.Call("Input.dispatchKeyEvent", object{"type": "keyDown", "key": "Delete", "autoRepeat": true})
+	bob.status("synced")
+	p.see(todo, before[1:])
+
+	// The form is submitted twice.
+	bob.load("Runtime.evaluate", object{"expression": `$("#new-board input").value = "Packing"; $("#new-board").requestSubmit(); $("#new-board").requestSubmit()`})
 	bob.See("document.title", "Packing")
 	bob.enter(`column("To do").querySelector("input")`, "Socks")
 	ann.See(`$("#tabs .unread")?.textContent`, "Packing")
-	ann.click(`card("Pack").querySelector("[data-action=link]")`)
+	ann.click(`$("#boards")`)
+	ann.See(`all("#board-list a").map((e) => e.textContent).sort()`, []string{"Packing", "Weekend in Lisbon"})
+	ann.Press("Escape")
+	ann.click(`card("Book flights").querySelector("[data-action=link]")`)
 	ann.click(`$("#link-dialog button")`)
-	ann.See(`card("Pack").querySelector(".link").textContent`, "→ Packing")
+	ann.See(`card("Book flights").querySelector(".link").textContent`, "→ Packing")
 	ann.Look("boards")
-	ann.load("Runtime.evaluate", object{"expression": `card("Pack").querySelector(".link").click()`})
+	ann.load("Runtime.evaluate", object{"expression": `card("Book flights").querySelector(".link").click()`})
 	ann.See(`card("Socks")?.querySelector(".author").textContent`, "Added by Bob")
 	for _, u := range []*user{ann, bob} {
 		u.See(`all("#tabs a").map((e) => e.textContent)`, []string{"Packing", "Weekend in Lisbon"})
 		u.load("Runtime.evaluate", object{"expression": `all("#tabs a")[1].click()`})
 		u.status("synced")
 	}
+
+	// Undo outlasts the switch of boards, and the card keeps its author.
+	bob.click(`$("#undo")`)
+	p.see(todo, before)
+	p.see(first+`.querySelector(".author").textContent`, "Added by Ann")
 }
 
 func (p pair) trash() {
@@ -371,13 +395,21 @@ func (p pair) trash() {
 	ann.See(`$("#deleted").hidden`, false)
 	ann.Look("deleted")
 
+	deleted := ann.Eval("location.hash.slice(1)")
+	bob.Eval(`import("/p2pnode/client.js").then(({ connect }) => {
+		const [doc, id, text] = [connect().open(location.hash.slice(1)), card("Socks").dataset.id, $1];
+		return doc.edit("apply", { action: "link", id, text }).finally(() => doc.close());
+	})`, deleted)
+	bob.See(`card("Socks").querySelector(".link").textContent`, "→ Weekend in Lisbon (in the trash)")
+	bob.load("Runtime.evaluate", object{"expression": `card("Socks").querySelector(".link").click()`})
+	bob.See(`[document.title, $("#deleted").hidden]`, []any{"Weekend in Lisbon", false})
+
 	bob.click(`$("#trash")`)
 	bob.See(`$("#trash-list span").textContent`, "Weekend in Lisbon (30 days left)")
 	bob.Look("trash")
 	bob.click(`$("#trash-list button")`)
 	p.see(tabs, []string{"Packing", "Weekend in Lisbon"})
 	ann.See(`$("#deleted").hidden`, true)
-	bob.load("Runtime.evaluate", object{"expression": `all("#tabs a")[1].click()`})
 	bob.status("synced")
 }
 
@@ -388,22 +420,34 @@ func (p pair) members() {
 	ann.See(names, []string{"Ann (you)", "Bob"})
 	bob.See(`all("#member-list button").length`, 0)
 	ann.Look("members")
-	ann.Eval(`void (window.confirm = () => true)`)
+	bob.click(`$("#online")`)
+	bob.status("offline")
+	bob.enter(`column("Done").querySelector("input")`, "Offline work")
+	bob.See(`!!card("Offline work")`, true)
+
+	ann.Eval(`void (window.confirm = (text) => (window.question = text))`)
 	ann.click(`$("#member-list button")`)
+	ann.See(`[question, $("#toast span").textContent].map((text) => text.includes("offline"))`, []bool{true, true})
 	ann.See(names, []string{"Ann (you)"})
 	ann.See(`$("#settle").hidden`, true) // Bob has added a board, which the workspace owns
 	ann.Press("Escape")
+	bob.click(`$("#online")`)
 	bob.status("removed")
 	bob.load("Page.reload", object{})
 	bob.status("removed")
 	bob.See(`$("#removed").hidden`, false)
+	bob.enter(`column("Done").querySelector("input")`, "Refused")
+	bob.See(`$("#toast span").textContent`, "The edit was not saved: you were removed from this workspace; ask for a new ticket, and paste it under Join…")
 	bob.Look("removed")
+	bob.click(`$("#toast button")`)
+	ann.See(`!!card("Offline work")`, false)
 
 	board := ann.Eval("location.hash.slice(1)").(string)
 	must.Get(bob.process.call("join", board, must.Get(ann.process.call("invite", board, ""))))
 	bob.See(names, []string{"Ann", "Bob (you)"})
 	bob.See(`$("#removed").hidden`, true)
 	p.see(`all("#others .avatar").length`, 1)
+	p.see(`!!card("Offline work")`, true)
 }
 
 func (p pair) paste() {
@@ -429,16 +473,71 @@ func (p pair) leave() {
 	bob.status("synced") // the page has its tab, and nothing is left to deliver
 
 	ann.See(`$("#leave").hidden`, true)
-	bob.click(`$("#members")`)
 	bob.Eval(`void (window.confirm = () => true)`)
+	bob.click(`$("#online")`)
+	bob.status("offline")
+	bob.click(`$("#members")`)
+	if bob.Eval(`$("#leave").click(); $("#leaving").checkVisibility()`) != true {
+		p.t.Error("leaving shows no progress")
+	}
+	bob.See(`[$("#members-error").innerText, $("#leaving").hidden]`, []any{"You have not left: you are offline; switch to Online, and try again", true})
+	bob.Press("Escape")
+	bob.click(`$("#online")`)
+	bob.status("synced")
+
+	bob.click(`$("#members")`)
 	bob.load("Runtime.evaluate", object{"expression": `$("#leave").click()`})
-	bob.See("document.title", "Our board")
+	bob.See(`[document.title, $("#toast span").textContent]`, []string{"Our board", "That board is not on this device, so you see another one."})
 	ann.See(`all("#member-list span").map((e) => e.textContent)`, []string{"Ann (you)"})
+
+	// The board that Bob has added takes edits as before.
+	ann.load("Runtime.evaluate", object{"expression": `all("#tabs a")[0].click()`})
+	ann.See("document.title", "Packing")
+	ann.enter(`column("To do").querySelector("input")`, "Shoes")
+	ann.See(`[!!card("Shoes"), $("#locked").hidden]`, []bool{true, true})
 }
 
-func TestSwitchingBoardsWaitsForAttachments(t *testing.T) {
+// TestEarlierWorkspace has one of release 0.6.0, whose members own the boards that they add.
+func TestEarlierWorkspace(t *testing.T) {
 	testbed.Long(t)
-	ann := newUser(t, chromium.Start(t), "Ann", "light")
+	const fixture = "../../testdata/workspace-0.6.0/"
+	b, dir := chromium.Start(t), t.TempDir()
+	n := must.Get(node.Open(t.Context(), node.Options{Repo: dir, Offline: true}))
+	must.Get(n.Restore(t.Context(), []string{fixture + "backup.tar"}, node.RestoreOptions{Key: true}))
+	must.Succeed(t, n.Close())
+
+	ann := newUser(t, b, dir, "Ann", "light")
+	ann.switchDuringUpload()
+	ann.unlock(string(must.Get(os.ReadFile(fixture + "recovery.txt"))))
+}
+
+// unlock has Bob add a board and leave.
+func (ann *user) unlock(key string) {
+	board := ann.Eval("location.hash.slice(1)").(string)
+	bob := start(ann.t, ann.t.TempDir(), "-join", must.Get(ann.process.call("invite", board, "")))
+	his := must.Get(bob.call("board", board, "Bob's"))
+	ann.See(`all("#tabs a").some((e) => e.textContent === "Bob's")`, true)
+	ann.load("Runtime.evaluate", object{"expression": fmt.Sprintf("location.hash = %q", his)})
+	ann.status("synced")
+	must.Get(bob.call("leave", board, ""))
+
+	ann.See(`$("#locked").hidden`, false)
+	ann.click("notes")
+	ann.Write("kept")
+	ann.See(`$("#toast span").textContent`, "The edit was not saved: this board is read-only until the workspace's creator has confirmed a change of members")
+	ann.Look("locked")
+
+	// The typing is unsaved, so the test's clicks would wait.
+	ann.Eval(`$("#locked button").click(); $("#key").value = "junk"; $("#settle button").click()`)
+	ann.See(`$("#members-error").innerText.includes("not this workspace's recovery key")`, true)
+	ann.See(`$("#settle button").checkVisibility()`, true)
+	ann.Look("unlock")
+	ann.Eval(`$("#key").value = $1; $("#settle button").click()`, key)
+	ann.status("alone")
+	ann.See(`[notes.value, $("#locked").hidden, $("#members-dialog").open]`, []any{"kept", true, false})
+}
+
+func (ann *user) switchDuringUpload() {
 	first := ann.Eval("location.hash")
 	ann.load("Runtime.evaluate", object{"expression": `$("#new-board input").value = "Packing"; $("#new-board").requestSubmit()`})
 	ann.See("document.title", "Packing")

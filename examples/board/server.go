@@ -40,7 +40,9 @@ func handler(a *app.App, token string) *app.Handler {
 			"trash":      feed(a, tab.followTrash),
 			"membership": feed(a, tab.followMembers),
 			"authors":    feed(a, tab.followAuthors),
+			"locked":     feed(a, tab.followLocked),
 		},
+		Explain: explain,
 	})
 }
 
@@ -68,7 +70,7 @@ func calls(a *app.App) map[string]app.Call {
 		})
 	}
 	return map[string]app.Call{
-		"places": func(ctx context.Context, _ json.RawMessage) (any, error) { return places(ctx, a) },
+		"places": func(ctx context.Context, _ json.RawMessage) (any, error) { return titles(ctx, a) },
 		"join":   app.CallOf(func(ctx context.Context, q args) (string, error) { return join(ctx, a, q.Text) }),
 		"online": app.CallOf(func(_ context.Context, q struct{ Online bool }) (bool, error) {
 			a.SetOnline(q.Online)
@@ -90,8 +92,7 @@ func calls(a *app.App) map[string]app.Call {
 		"settle": inSpace(func(ctx context.Context, t tab, key string) (any, error) {
 			return t.space.Settle(ctx, app.SettleOptions{Key: key})
 		}),
-		"pending": inSpace(func(ctx context.Context, t tab, _ string) (any, error) { return t.space.Pending(ctx) }),
-		"leave":   inSpace(func(ctx context.Context, t tab, _ string) (any, error) { return leave(ctx, t.space) }),
+		"leave": inSpace(func(ctx context.Context, t tab, _ string) (any, error) { return t.leave(ctx) }),
 		"board": inSpace(func(ctx context.Context, t tab, title string) (any, error) {
 			return addBoard(ctx, t.space, titled(title))
 		}),
@@ -121,6 +122,30 @@ func (t tab) followMembers(ctx context.Context, send func(any)) error {
 			return err
 		}
 		send(membership)
+	}
+	return nil
+}
+
+// followLocked sends the boards that are read-only until the recovery key is entered. In a workspace from release 0.6 or
+// earlier, members own the boards that they have added, and only that key outranks an owner who has gone.
+func (t tab) followLocked(ctx context.Context, send func(any)) error {
+	var locked []string
+	for changed, err := range t.space.Watch(ctx) {
+		if err != nil || (changed.ID != t.space.ID() && len(locked) == 0) {
+			continue // only a change of members locks a board
+		}
+		pending, err := t.space.Pending(ctx)
+		if err != nil {
+			return err
+		}
+
+		locked = []string{}
+		for _, board := range pending {
+			if board.Need == app.NeedKey {
+				locked = append(locked, board.ID)
+			}
+		}
+		send(locked)
 	}
 	return nil
 }

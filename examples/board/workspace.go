@@ -11,6 +11,8 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/app"
 )
 
+var errNoBoard = errors.New("this board is no longer on this device; reload the page")
+
 // begin creates this device's first workspace, unless it has one, and returns a new board in it.
 func begin(ctx context.Context, a *app.App) (id string, err error) {
 	if spaces, err := a.Workspaces(ctx); err != nil || len(spaces) > 0 {
@@ -22,7 +24,7 @@ func begin(ctx context.Context, a *app.App) (id string, err error) {
 		return "", err
 	}
 	defer space.Close()
-	fmt.Printf("The recovery key removes members who have added boards, and replaces this device if it is lost.\n"+
+	fmt.Printf("The recovery key replaces this device if it is lost.\n"+
 		"Keep it offline; it is shown only once:\n%s\n\n", space.RecoveryKey())
 	if len(single) == 0 {
 		return addBoard(ctx, space, titled("Our board"))
@@ -69,14 +71,13 @@ func join(ctx context.Context, a *app.App, ticket string) (id string, err error)
 }
 
 // leave delivers this device's edits and its request to be removed, and deletes the workspace here.
-func leave(ctx context.Context, space *app.Workspace) (app.Left, error) {
+func (t tab) leave(ctx context.Context) (app.Left, error) {
+	if !t.app.Online() {
+		return app.Left{}, app.ErrOffline // Leave would wait for the switch
+	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // the user is waiting
 	defer cancel()
-	left, err := space.Leave(ctx, app.LeaveOptions{})
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = errors.New("no other member has received your edits; try again when one is online")
-	}
-	return left, err
+	return t.space.Leave(ctx, app.LeaveOptions{})
 }
 
 // ensureBoard gives a device without boards a new one. It may have left its only workspace, or members who were apart may
@@ -103,10 +104,10 @@ func ensureBoard(ctx context.Context, a *app.App) error {
 	return err
 }
 
-// A place is a board in a workspace.
-type place struct{ Space, Board string }
+// A place is a board of this device.
+type place struct{ Board, Title string }
 
-// places returns the boards of all this device's workspaces.
+// places returns the boards of all this device's workspaces, without their titles.
 func places(ctx context.Context, a *app.App) (list []place, err error) {
 	names, err := a.Workspaces(ctx)
 	for _, name := range names {
@@ -120,28 +121,37 @@ func places(ctx context.Context, a *app.App) (list []place, err error) {
 			return nil, err
 		}
 		for _, d := range docs {
-			list = append(list, place{name, d.ID})
+			list = append(list, place{Board: d.ID})
 		}
 	}
 	return list, err
 }
 
-// openBoard opens the board with an ID, or else the first one. It fetches a board that has not arrived yet.
-func openBoard(ctx context.Context, a *app.App, id string) (*app.Doc[Board], error) {
+// titles is places with the titles, for which it loads every board.
+func titles(ctx context.Context, a *app.App) ([]place, error) {
 	list, err := places(ctx, a)
-	if err != nil {
-		return nil, err
+	for i := range list {
+		board, _ := read(ctx, a, list[i].Board) // one that has not arrived has no title yet
+		list[i].Title = board.Title
 	}
-	if len(list) == 0 {
-		return nil, app.ErrUnknown
+	return list, err
+}
+
+// openBoard opens the board with an ID, even in the trash, or else the first one. It fetches a board that has not
+// arrived yet.
+func openBoard(ctx context.Context, a *app.App, id string) (*app.Doc[Board], error) {
+	space, err := spaceOf(ctx, a, id)
+	if errors.Is(err, errNoBoard) {
+		if list, _ := places(ctx, a); len(list) > 0 {
+			id = list[0].Board
+			space, err = spaceOf(ctx, a, id)
+		}
 	}
-	at := list[max(0, slices.IndexFunc(list, func(p place) bool { return p.Board == id }))]
-	space, err := a.Workspace(ctx, at.Space)
 	if err != nil {
 		return nil, err
 	}
 	defer space.Close()
-	return app.LoadIn[Board](ctx, space, at.Board)
+	return app.LoadIn[Board](ctx, space, id)
 }
 
 // spaceOf opens the workspace that has a board, perhaps in its trash.
@@ -163,7 +173,7 @@ func spaceOf(ctx context.Context, a *app.App, board string) (*app.Workspace, err
 		}
 		space.Close()
 	}
-	return nil, errors.New("this board is no longer on this device; reload the page")
+	return nil, errNoBoard
 }
 
 // read returns a board that is on this device.

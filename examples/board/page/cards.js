@@ -103,8 +103,9 @@ export class Cards {
       const place = this.#step(this.#items.get(id), arrow);
       if (place) this.#elements.get(this.#below(place.parent)[place.index] ?? this.#below(place.parent).at(-1))?.focus();
     } else if (event.key === "Enter" || event.key === "F2") this.#rename(node);
-    else if (event.key === "Delete" || event.key === "Backspace") this.#delete(node);
-    else return;
+    else if (event.key === "Delete" || event.key === "Backspace") {
+      if (!event.repeat) this.#delete(node); // a held key would go on with the next card
+    } else return;
     event.preventDefault();
   }
 

@@ -5,7 +5,8 @@ import { toast } from "./dom.js";
 
 export class Connection {
   client = connect();
-  doc = this.client.open(location.hash.slice(1) || localStorage.board || "");
+  // Each switch of boards loads the page anew, so the tab keeps the name of its undo history.
+  doc = this.client.open(location.hash.slice(1) || localStorage.board || "", { history: (sessionStorage.history ??= crypto.randomUUID()) });
 
   #feeds = new Map();
   #uploads = new Set(); // a promise for each batch of files
@@ -23,7 +24,7 @@ export class Connection {
     });
   }
 
-  // watch follows the feed "boards", "trash", "membership" or "authors".
+  // watch follows the feed "boards", "trash", "membership", "authors" or "locked".
   watch(name, listener) {
     this.on("id", (board) => {
       if (!this.#feeds.has(name)) this.#feeds.set(name, this.client.watch(name, { board }));

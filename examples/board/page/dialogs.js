@@ -1,6 +1,6 @@
 // The dialogs for the user's name, an invitation, and this device's boards.
 
-import { $, element, toast } from "./dom.js";
+import { $, attempt, boardName, element, toast } from "./dom.js";
 
 export function enableDialogs(connection, people) {
   for (const button of document.querySelectorAll("dialog .close")) button.onclick = () => button.closest("dialog").close();
@@ -22,17 +22,12 @@ function enableName(people) {
 }
 
 function enableInvite(connection) {
-  $("#invite").onclick = async () => {
-    $("#invite").ariaBusy = true;
-    try {
+  $("#invite").onclick = () =>
+    attempt($("#invite"), "No ticket was made", async () => {
       $("#ticket").value = await connection.call("invite");
       $("#copy").textContent = "Copy ticket";
       $("#invite-dialog").showModal();
-    } catch (error) {
-      toast(`No ticket was made: ${error.message}`, true);
-    }
-    $("#invite").ariaBusy = false;
-  };
+    });
   $("#ticket").onfocus = () => $("#ticket").select();
   $("#copy").onclick = () =>
     navigator.clipboard.writeText($("#ticket").value).then(
@@ -43,10 +38,10 @@ function enableInvite(connection) {
 
 function enableBoards(connection) {
   connection.on("id", (id) => {
+    if (location.hash && location.hash !== `#${id}`) toast("That board is not on this device, so you see another one.");
     localStorage.board = id;
     history.replaceState(null, "", `#${id}`);
   });
-  connection.on("value", ({ title }) => localStorage.setItem(`title ${connection.board}`, title.slice(0, 100)));
   addEventListener("hashchange", async () => {
     if (connection.uploading) {
       toast("The other board opens when the attachments are saved.");
@@ -61,21 +56,19 @@ function enableBoards(connection) {
     $("#join-error").textContent = "";
     $("#boards-dialog").showModal();
     const places = await connection.call("places").catch(() => null); // the page says that it is not connected
-    const links = (places ?? []).map(({ Board: id }) => {
-      const title = localStorage.getItem(`title ${id}`) || `Board ${id.slice(-6)}`;
-      return Object.assign(element("a", "", title), { href: `#${id}`, ariaCurrent: id === connection.board });
-    });
+    const links = (places ?? []).map(({ Board: id, Title }) =>
+      Object.assign(element("a", "", boardName(Title)), { href: `#${id}`, ariaCurrent: id === connection.board }),
+    );
     $("#board-list").replaceChildren(...links);
   };
-  $("#boards-dialog form").onsubmit = async (event) => {
+
+  async function join() {
+    $("#join").textContent = "Joining…";
+    location.hash = await connection.call("join", { text: $("#pasted").value.trim() }).finally(() => ($("#join").textContent = "Join"));
+    $("#boards-dialog").close();
+  }
+  $("#boards-dialog form").onsubmit = (event) => {
     event.preventDefault();
-    Object.assign($("#join"), { disabled: true, textContent: "Joining…" });
-    try {
-      location.hash = await connection.call("join", { text: $("#pasted").value.trim() });
-      $("#boards-dialog").close();
-    } catch (error) {
-      $("#join-error").textContent = error.message;
-    }
-    Object.assign($("#join"), { disabled: false, textContent: "Join" });
+    attempt($("#join"), "You have not joined", join, (text) => ($("#join-error").textContent = text));
   };
 }

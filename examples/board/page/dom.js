@@ -21,6 +21,9 @@ export function arrange(parent, children) {
   children.forEach((child, i) => parent.children[i] === child || parent.insertBefore(child, parent.children[i] ?? null));
 }
 
+// A board that has not arrived has no title either.
+export const boardName = (title) => title || "Untitled board";
+
 const TOAST_TIME = 5000; // ms; an error stays until it is dismissed
 let toastTimer;
 
@@ -30,4 +33,17 @@ export function toast(text, error = false) {
   $("#toast").classList.toggle("error", error);
   $("#toast").hidden = false;
   if (!error) toastTimer = setTimeout(() => ($("#toast").hidden = true), TOAST_TIME);
+}
+
+// attempt runs the action of a button or form, unless that is still running. It shows an error after the words
+// in failed.
+export async function attempt(control, failed, action, show = (text) => toast(text, true)) {
+  if (control.ariaBusy === "true") return;
+  control.ariaBusy = true;
+  try {
+    await action();
+  } catch (error) {
+    show(`${failed}: ${error.message}`);
+  }
+  control.ariaBusy = false;
 }

@@ -29,6 +29,13 @@ connection.on("error", (error) => {
   if (error.code === "replaced") location.reload(); // the board is deleted, or the process has another folder now
   else if (doc.get().connected) showRefusal(error);
 });
+// Once a button has deleted its item, the next item's button is under the pointer, and would get the rest of a double click.
+document.addEventListener("click", (event) => {
+  if (event.detail > 1 && event.target.closest("button:not(#undo, #redo)")) {
+    event.preventDefault();
+    event.stopPropagation();
+  }
+}, { capture: true });
 $("#toast button").onclick = () => ($("#toast").hidden = true);
 
 function enableTitle() {

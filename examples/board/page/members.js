@@ -1,43 +1,50 @@
-// The list of members, leaving, and the notice for a removed one.
+// The list of members, leaving, and the notices for a removed member and a locked board.
 
-import { $, element, toast } from "./dom.js";
+import { $, attempt, element, toast } from "./dom.js";
 
 const MANAGE = 3; // app.Manage
 const OWNER = 4; // app.Owner
 
 export function showMembers(connection) {
   let role;
+  let locked = []; // the boards that wait for the recovery key
   const publish = () => localStorage.name && connection.call("name", { text: localStorage.name }).catch(() => {}); // the next connection retries
   connection.on("connected", publish);
   $("#name-dialog").addEventListener("close", publish);
-  $("#members").onclick = async () => {
-    $("#members-dialog").showModal();
-    askForKey(await connection.call("pending").catch(() => null));
-  };
-  $("#settle").onsubmit = async (event) => {
+  $("#members").onclick = $("#locked button").onclick = () => $("#members-dialog").showModal();
+  $("#leave").onclick = () => attempt($("#leave"), "You have not left", leave, showError);
+  $("#settle").onsubmit = (event) => {
     event.preventDefault();
-    try {
-      askForKey(await connection.call("settle", { text: $("#key").value }));
-    } catch (error) {
-      $("#settle-error").textContent = error.message;
-    }
+    attempt($("#settle"), "The boards are still locked", settle, showError);
   };
+  $("#members-dialog").addEventListener("close", () => showError(""));
 
-  $("#leave").onclick = leave;
-
+  connection.watch("locked", (boards) => ((locked = boards), drawLocked()));
   connection.watch("membership", ({ Members, Removed }) => {
     role = Members.find((m) => m.Self)?.Role;
     $("#removed").hidden = !Removed;
     $("#leave").hidden = Removed || role === OWNER;
     $("#notes").readOnly = $("#title").readOnly = Removed;
     $("#member-list").replaceChildren(...Members.map((m) => row(m, role >= MANAGE && role > m.Role)));
+    drawLocked();
   });
 
-  // A member owns the boards that they have added, and only the recovery key outranks an owner.
-  function askForKey(pending) {
-    $("#settle").hidden = !(role >= MANAGE && pending?.some((board) => board.Need === "recovery-key"));
-    $("#key").value = $("#settle-error").textContent = "";
-    if (!$("#settle").hidden) $("#members-dialog").showModal();
+  function drawLocked() {
+    $("#locked").hidden = !locked.includes(connection.board);
+    $("#locked button").hidden = role !== OWNER;
+    $("#settle").hidden = role !== OWNER || locked.length === 0;
+  }
+
+  function showError(text) {
+    $("#members-error").textContent = text;
+    if (text) $("#members-dialog").showModal(); // it may have been closed during the wait
+  }
+
+  async function settle() {
+    await connection.call("settle", { text: $("#key").value.trim() });
+    $("#key").value = "";
+    $("#members-dialog").close();
+    toast("The boards can be edited again.");
   }
 
   function row(member, removable) {
@@ -51,23 +58,19 @@ export function showMembers(connection) {
   // The boards are deleted from this device, so the page's board closes, and another one opens.
   async function leave() {
     if (!confirm("Leave this workspace? Your edits stay with the others, and its boards are deleted from this device.")) return;
-    $("#leave").disabled = true;
-    try {
-      await connection.call("leave");
-    } catch (error) {
-      $("#members-dialog").close();
-      toast(`You have not left: ${error.message}`, true);
-    }
-    $("#leave").disabled = false;
+    showError("");
+    $("#leaving").hidden = false;
+    await connection.call("leave").finally(() => ($("#leaving").hidden = true));
   }
 
   async function remove(member, name) {
-    if (!confirm(`Remove ${name}? They keep what they have seen, and get no later edits.`)) return;
+    const warning = "Work that they have done offline stays on their device, unless they are online now.";
+    if (!confirm(`Remove ${name}? They keep what they have seen, and get no later edits. ${warning}`)) return;
     $("#members-dialog").close();
     try {
-      const { Missing, Pending } = await connection.call("remove", { text: member.ID });
-      askForKey(Pending);
-      toast(`${name} was removed.${Missing ? ` These files may be lost: ${Missing.map((file) => file.name).join(", ")}` : ""}`, Boolean(Missing));
+      const { Missing } = await connection.call("remove", { text: member.ID });
+      const files = Missing ? ` These files may be lost: ${Missing.map((file) => file.name).join(", ")}` : "";
+      toast(`${name} was removed. If their offline work is missing, Invite them again to get it.${files}`, Boolean(Missing));
     } catch (error) {
       toast(`${name} was not removed: ${error.message}`, true);
     }

@@ -36,7 +36,8 @@ export function showStatus(connection) {
     $("#status").title = STATES[name][1];
     $("#online").ariaChecked = online;
     setText($("#online span"), online ? "Online" : "Offline");
-    for (const id of ["#online", "#invite", "#boards"]) $(id).disabled = name === "lost";
+    $("#invite").disabled = name === "lost";
+    for (const id of ["#online", "#boards"]) $(id).disabled = client.get().connection !== "connected"; // they need no board
     $("#lost").hidden = name !== "lost";
     const advice = client.get().connection === "refused" ? "Open the address that the board's program has printed." : "The board's program does not answer. Start it again.";
     setText($("#problem"), doc.get().error?.message ?? advice);

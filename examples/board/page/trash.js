@@ -1,15 +1,10 @@
 // Deleting the board, the list of deleted boards, and the notice on a deleted one.
 
-import { $, element, toast } from "./dom.js";
+import { $, attempt, boardName, element, toast } from "./dom.js";
 
 export function showTrash(connection) {
-  $("#delete-board").onclick = async () => {
-    try {
-      location.hash = await connection.call("delete-board");
-    } catch (error) {
-      toast(`The board was not deleted: ${error.message}`, true);
-    }
-  };
+  $("#delete-board").onclick = () =>
+    attempt($("#delete-board"), "The board was not deleted", async () => (location.hash = await connection.call("delete-board")));
   $("#trash").onclick = () => $("#trash-dialog").showModal();
   $("#deleted button").onclick = () => restore(connection.board);
 
@@ -23,7 +18,7 @@ export function showTrash(connection) {
 
   function row({ ID, Title, Days }) {
     const li = element("li");
-    li.append(element("span", "", `${Title || `Board ${ID.slice(-6)}`} (${Days} ${Days === 1 ? "day" : "days"} left)`));
+    li.append(element("span", "", `${boardName(Title)} (${Days} ${Days === 1 ? "day" : "days"} left)`));
     li.append(Object.assign(element("button", "plain", "Restore"), { onclick: () => restore(ID) }));
     return li;
   }

@@ -1,9 +1,10 @@
 // The boards of the workspace, and a card's link to one of them and its author.
 
-import { $, arrange, element, setText, toast } from "./dom.js";
+import { $, arrange, attempt, boardName, element, setText } from "./dom.js";
 
 export class Workspace {
   #listed = null; // the title and the time of the last edit by board, in their order, once they have arrived
+  #trash = [];
   #unread = new Set(); // the boards that have changed since this page was opened
   #authors = {}; // members by item
   #names = null; // by member, once they have arrived
@@ -19,6 +20,7 @@ export class Workspace {
       for (const { id } of rows.filter(isNews)) this.#unread.add(id);
       this.#listed = new Map(rows.map(({ id, value }) => [id, value]));
     });
+    on("trash", (boards) => (this.#trash = boards));
     on("authors", (authors) => (this.#authors = authors));
     on("membership", ({ Members }) => (this.#names = new Map(Members.map((m) => [m.ID, m.Name || `Guest ${m.ID.slice(0, 6)}`]))));
     $("#new-board").onsubmit = (event) => this.#add(event);
@@ -26,7 +28,9 @@ export class Workspace {
   }
 
   #title(id) {
-    return this.#listed?.get(id)?.title || `Board ${id.slice(-6)}`;
+    const deleted = this.#trash.find((board) => board.ID === id);
+    if (deleted) return `${boardName(deleted.Title)} (in the trash)`;
+    return this.#listed?.has(id) ? boardName(this.#listed.get(id).title) : "A board that is not on this device";
   }
 
   get #boards() {
@@ -47,19 +51,19 @@ export class Workspace {
     for (const card of document.querySelectorAll(".card")) {
       const [link, author] = [links.get(card.dataset.id), this.#authors[card.dataset.id]];
       Object.assign($(".link", card), { hidden: !link, href: `#${link}` });
-      setText($(".link", card), link ? `→ ${this.#title(link)}` : "");
+      setText($(".link", card), link && this.#listed ? `→ ${this.#title(link)}` : "");
       setText($(".author", card), author && this.#names ? `Added by ${this.#names.get(author) ?? "a former member"}` : "");
     }
   }
 
-  async #add(event) {
+  #add(event) {
     event.preventDefault();
     const text = $("#new-board input").value.trim();
-    try {
-      if (text) location.hash = await this.connection.call("board", { text });
-    } catch (error) {
-      toast(`No board was added: ${error.message}`, true);
-    }
+    if (!text) return;
+    attempt($("#new-board"), "No board was added", async () => {
+      location.hash = await this.connection.call("board", { text });
+      $("#new-board").reset(); // this page stays until its attachments are saved
+    });
   }
 
   #link(id) {
