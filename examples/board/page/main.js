@@ -1,6 +1,6 @@
 // Assembles the page.
 
-import { bindTextarea } from "/p2pnode/client.js";
+import { bindTextarea, undoAction } from "/p2pnode/client.js";
 import { Cards } from "./cards.js";
 import { Connection, showRefusal } from "./connection.js";
 import { enableDialogs } from "./dialogs.js";
@@ -63,10 +63,10 @@ function enableUndo() {
     doc.subscribe((state) => ($(`#${action}`).disabled = state[action] === 0));
   }
   document.addEventListener("keydown", (event) => {
-    const key = (event.ctrlKey || event.metaKey) && !event.altKey && !event.isComposing && event.key.toLowerCase();
+    const action = undoAction(event);
     const native = event.target.closest("dialog") || event.target.value;
-    if (native || (key !== "z" && key !== "y")) return;
+    if (native || !action) return;
     event.preventDefault();
-    revert(key === "y" || event.shiftKey ? "redo" : "undo");
+    revert(action);
   });
 }

@@ -118,6 +118,13 @@ func TestClient(t *testing.T) {
 	p.Press("Backspace", "Ctrl+z")
 	p.See("[area.value, area.selectionStart, area.selectionEnd]", []any{"one two", 0, 3})
 
+	t.Log("redo in a Russian layout, while a German one has its own Z")
+	const ctrl, shift = 2, 8
+	p.Call("Input.dispatchKeyEvent", object{"type": "rawKeyDown", "key": "Я", "code": "KeyZ", "modifiers": ctrl | shift})
+	p.See("area.value", " two")
+	p.Call("Input.dispatchKeyEvent", object{"type": "rawKeyDown", "key": "z", "code": "KeyY", "modifiers": ctrl})
+	p.See("area.value", "one two")
+
 	t.Log("a lost answer and a restart")
 	reset("a")
 	p.choose(1, 1)

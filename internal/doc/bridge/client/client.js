@@ -8,6 +8,7 @@ import { Store } from "./store.js";
 export { showCarets } from "./carets.js";
 export { bindQuill } from "./quill.js";
 export { bindTextarea } from "./textarea.js";
+export { undoAction } from "./undo.js";
 
 const TOKEN_KEY = "p2pnode token";
 

@@ -156,6 +156,9 @@ export function showCarets(doc: Doc, path: Path, area: HTMLTextAreaElement): () 
 /** Keeps a Quill 2 editor equal to a text, and takes over its undo. The result unbinds it. */
 export function bindQuill(doc: Doc, path: Path, quill: any, options?: QuillOptions): () => void;
 
+/** Returns what a key asks for, in any keyboard layout. It is for a page that offers undo outside its bound editors. */
+export function undoAction(event: KeyboardEvent): "undo" | "redo" | undefined;
+
 /** Tests of values, by the name of their format or embed. */
 export type Rules = Record<string, (value: any) => boolean>;
 

@@ -1,8 +1,19 @@
-/** @import { Doc } from "./types.js" */
+/** @import * as api from "./types.js" */
+
+/** @type {typeof api.undoAction} */
+export function undoAction(event) {
+  if (!(event.ctrlKey || event.metaKey) || event.altKey || event.isComposing) return undefined;
+
+  // A layout without Latin letters has its shortcuts where an American one has them.
+  const isOtherScript = /[^\p{ASCII}\p{Script=Latin}]/u.test(event.key);
+  const key = (isOtherScript ? event.code.replace("Key", "") : event.key).toLowerCase();
+  if (key === "z") return event.shiftKey ? "redo" : "undo";
+  return key === "y" ? "redo" : undefined;
+}
 
 /**
  * Gives an element's undo keys and menu items to a document. The browser's own undo would revert the others' edits too.
- * @param {Doc} doc
+ * @param {api.Doc} doc
  * @param {HTMLElement} element
  * @param {AbortSignal} signal ends it
  */
@@ -16,8 +27,8 @@ export function takeOverUndo(doc, element, signal) {
   const options = { capture: true, signal };
 
   element.addEventListener("keydown", (event) => {
-    const key = (event.ctrlKey || event.metaKey) && !event.altKey && !event.isComposing && event.key.toLowerCase();
-    if (key === "z" || key === "y") revert(event, key === "y" || event.shiftKey ? "redo" : "undo");
+    const action = undoAction(event);
+    if (action) revert(event, action);
   }, options);
   element.addEventListener("beforeinput", (event) => {
     if (event.inputType === "historyUndo") revert(event, "undo");
