@@ -364,6 +364,10 @@ func (p pair) boards() {
 	bob.load("Runtime.evaluate", object{"expression": `$("#new-board input").value = "Packing"; $("#new-board").requestSubmit(); $("#new-board").requestSubmit()`})
 	bob.See("document.title", "Packing")
 	bob.enter(`column("To do").querySelector("input")`, "Socks")
+	bob.See(`[!!card("Socks"), all("#tabs a").length]`, []any{true, 2})
+	bob.click(`card("Socks").querySelector("[data-action=link]")`)
+	bob.click(`$("#link-dialog button")`)
+	bob.See(`card("Socks").querySelector(".link").textContent`, "→ Weekend in Lisbon")
 	ann.See(`$("#tabs .unread")?.textContent`, "Packing")
 	ann.click(`$("#boards")`)
 	ann.See(`all("#board-list a").map((e) => e.textContent).sort()`, []string{"Packing", "Weekend in Lisbon"})
@@ -395,11 +399,6 @@ func (p pair) trash() {
 	ann.See(`$("#deleted").hidden`, false)
 	ann.Look("deleted")
 
-	deleted := ann.Eval("location.hash.slice(1)")
-	bob.Eval(`import("/p2pnode/client.js").then(({ connect }) => {
-		const [doc, id, text] = [connect().open(location.hash.slice(1)), card("Socks").dataset.id, $1];
-		return doc.edit("apply", { action: "link", id, text }).finally(() => doc.close());
-	})`, deleted)
 	bob.See(`card("Socks").querySelector(".link").textContent`, "→ Weekend in Lisbon (in the trash)")
 	bob.load("Runtime.evaluate", object{"expression": `card("Socks").querySelector(".link").click()`})
 	bob.See(`[document.title, $("#deleted").hidden]`, []any{"Weekend in Lisbon", false})
@@ -497,7 +496,7 @@ func (p pair) leave() {
 	ann.See(`[!!card("Shoes"), $("#locked").hidden]`, []bool{true, true})
 }
 
-// TestEarlierWorkspace has one of release 0.6.0, whose members own the boards that they add.
+// TestEarlierWorkspace has one of release 0.6.0, whose members own the boards that they add. The uploads share its browser.
 func TestEarlierWorkspace(t *testing.T) {
 	testbed.Long(t)
 	const fixture = "../../testdata/workspace-0.6.0/"
@@ -507,8 +506,8 @@ func TestEarlierWorkspace(t *testing.T) {
 	must.Succeed(t, n.Close())
 
 	ann := newUser(t, b, dir, "Ann", "light")
-	ann.switchDuringUpload()
 	ann.unlock(string(must.Get(os.ReadFile(fixture + "recovery.txt"))))
+	ann.switchDuringUpload()
 }
 
 // unlock has Bob add a board and leave.
@@ -537,6 +536,7 @@ func (ann *user) unlock(key string) {
 	ann.See(`[notes.value, $("#locked").hidden, $("#members-dialog").open]`, []any{"kept", true, false})
 }
 
+// switchDuringUpload switches boards, which must wait for the attachments.
 func (ann *user) switchDuringUpload() {
 	first := ann.Eval("location.hash")
 	ann.load("Runtime.evaluate", object{"expression": `$("#new-board input").value = "Packing"; $("#new-board").requestSubmit()`})
