@@ -1,6 +1,6 @@
 // Assembles the page.
 
-import { bindTextarea } from "/p2pnode/client.js";
+import { bindTextarea, undoAction } from "/p2pnode/client.js";
 import { Cards } from "./cards.js";
 import { Connection, showRefusal } from "./connection.js";
 import { enableDialogs } from "./dialogs.js";
@@ -29,6 +29,13 @@ connection.on("error", (error) => {
   if (error.code === "replaced") location.reload(); // the board is deleted, or the process has another folder now
   else if (doc.get().connected) showRefusal(error);
 });
+// Once a button has deleted its item, the next item's button is under the pointer, and would get the rest of a double click.
+document.addEventListener("click", (event) => {
+  if (event.detail > 1 && event.target.closest("button:not(#undo, #redo)")) {
+    event.preventDefault();
+    event.stopPropagation();
+  }
+}, { capture: true });
 $("#toast button").onclick = () => ($("#toast").hidden = true);
 
 function enableTitle() {
@@ -56,10 +63,10 @@ function enableUndo() {
     doc.subscribe((state) => ($(`#${action}`).disabled = state[action] === 0));
   }
   document.addEventListener("keydown", (event) => {
-    const key = (event.ctrlKey || event.metaKey) && !event.altKey && !event.isComposing && event.key.toLowerCase();
+    const action = undoAction(event);
     const native = event.target.closest("dialog") || event.target.value;
-    if (native || (key !== "z" && key !== "y")) return;
+    if (native || !action) return;
     event.preventDefault();
-    revert(key === "y" || event.shiftKey ? "redo" : "undo");
+    revert(action);
   });
 }

@@ -102,6 +102,8 @@ func TestAPageUsesOnlyWhatIsOffered(t *testing.T) {
 	base := fmt.Sprintf(`"base": %q, `, d.version())
 	for i, c := range []struct{ op, name, args, want string }{
 		{"open", "other", "null", "other"},
+		{"open", "note", "1", "undo history"},
+		{"open", "note", `"` + strings.Repeat("x", 65) + `"`, "undo history"},
 		{"call", "other", "null", "does not offer"},
 		{"call", "double", `"x"`, "read arguments"},
 		{"feed", "other", "null", "does not offer"},
@@ -198,6 +200,19 @@ func TestARepeatedEditAppliesOnce(t *testing.T) {
 	r := d.newTab().ask("exchange", "", `{"seq": 5, "again": true, "action": "edit", "name": "add", "args": 1}`)
 	if !strings.Contains(r.Error.Message, "may have saved") || d.read().Count != 0 {
 		t.Errorf("a doubtful edit: %+v, and the count is %d", r.Error, d.read().Count)
+	}
+}
+
+func TestTheAppExplainsErrors(t *testing.T) {
+	d := newDevice(t, nil)
+	p := d.newTab()
+	response := must.Get(http.Post(d.url+"/p2pnode/files/"+editorID, "", strings.NewReader(strings.Repeat("x", 101))))
+	defer response.Body.Close()
+
+	for _, got := range []string{string(must.Get(io.ReadAll(response.Body))), p.ask("open", "other", "null").Error.Message} {
+		if !strings.HasPrefix(got, "explained: ") {
+			t.Errorf("the page gets %q", got)
+		}
 	}
 }
 

@@ -88,6 +88,20 @@ func TestClient(t *testing.T) {
 	p.Eval("stop(); doc.undo()")
 	p.See("[doc.get().value.Count, doc.get().redo, counts.at(-1), doc.sync.get()?.delivered]", []any{0, 1, 2, true})
 
+	t.Log("a named undo history outlasts its Doc, and no other has its steps")
+	p.Eval(`(async () => {
+		const first = client.open("note", { history: "tab" });
+		await first.edit("add", 5);
+		first.close();
+	})()`)
+	p.See("[doc.get().value.Count, doc.get().undo]", []int{5, 0})
+	p.Eval(`(async () => {
+		const second = client.open("note", { history: "tab" });
+		await second.undo();
+		second.close();
+	})()`)
+	p.See("doc.get().value.Count", 0)
+
 	t.Log("line ends of Windows")
 	reset("a\r\nb\r\n")
 	p.choose(3, 3)
@@ -103,6 +117,13 @@ func TestClient(t *testing.T) {
 	p.choose(0, 3)
 	p.Press("Backspace", "Ctrl+z")
 	p.See("[area.value, area.selectionStart, area.selectionEnd]", []any{"one two", 0, 3})
+
+	t.Log("redo in a Russian layout, while a German one has its own Z")
+	const ctrl, shift = 2, 8
+	p.Call("Input.dispatchKeyEvent", object{"type": "rawKeyDown", "key": "Я", "code": "KeyZ", "modifiers": ctrl | shift})
+	p.See("area.value", " two")
+	p.Call("Input.dispatchKeyEvent", object{"type": "rawKeyDown", "key": "z", "code": "KeyY", "modifiers": ctrl})
+	p.See("area.value", "one two")
 
 	t.Log("a lost answer and a restart")
 	reset("a")

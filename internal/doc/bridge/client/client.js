@@ -8,6 +8,7 @@ import { Store } from "./store.js";
 export { showCarets } from "./carets.js";
 export { bindQuill } from "./quill.js";
 export { bindTextarea } from "./textarea.js";
+export { undoAction } from "./undo.js";
 
 const TOKEN_KEY = "p2pnode token";
 
@@ -28,8 +29,8 @@ export function connect({ token = takeToken() } = {}) {
     get: state.get,
     call: (name, args) => socket.ask({ op: "call", name, args }),
 
-    open(name = "", { typingPause = 0 } = {}) {
-      const doc = new Doc(socket, name, typingPause, () => docs.delete(doc));
+    open(name = "", options = {}) {
+      const doc = new Doc(socket, name, options, () => docs.delete(doc));
       docs.add(doc);
       doc.subscribe(update);
       return doc;
