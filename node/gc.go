@@ -2,9 +2,13 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -55,6 +59,20 @@ func (n *Node) GC(ctx context.Context, o GCOptions) (_ GCResult, err error) {
 	}
 	res, err := n.collector.GC(ctx, o.DryRun)
 	return GCResult(res), err
+}
+
+// Free removes the blocks below root that no root reaches, and gives their space back as far as that is worth a rewrite.
+// A block that a running call uses goes after that call. Unlike GC, it walks only this content and leaves other cache alone.
+func (n adapterAPI) Free(ctx context.Context, root cid.Cid) error {
+	return n.admit(ctx, "free "+root.String(), func(ctx context.Context) error {
+		if err := n.flush(ctx); err != nil && !errors.Is(err, disk.ErrFull) { // a full store needs the space most
+			return err
+		}
+		if err := n.collector.Remove(ctx, root); err != nil {
+			return err
+		}
+		return n.collector.Discard(ctx, nil) // Remove leaves the segments as large as they were
+	})
 }
 
 // tidyState frees the space of deleted records. Its failure takes nothing from the collection before it.

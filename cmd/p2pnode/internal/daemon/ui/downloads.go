@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -242,27 +243,33 @@ func (d *downloads) list(context.Context, struct{}) (listed, error) {
 	return out, nil
 }
 
-// remove stops a download and turns its blocks into cache.
-func (d *downloads) remove(ctx context.Context, in struct{ Ref string }) (struct{}, error) {
+type removed struct {
+	Root cid.Cid `json:"root,omitzero"` // of the blocks that the page may now free; unset if none has arrived
+}
+
+// remove stops a download, and ends everything that keeps its blocks for it.
+func (d *downloads) remove(ctx context.Context, in struct{ Ref string }) (removed, error) {
 	d.mu.Lock()
 	x := d.drop(in.Ref)
 	d.mu.Unlock()
+
+	// A download of another program has no entry, and is named by its CID.
+	root, _ := cid.Decode(in.Ref)
 	if x != nil {
 		<-x.ended // the node records an unfinished download as the fetch ends
+		root = cmp.Or(x.root, root)
 	}
-	if x != nil && x.root.Defined() {
-		if err := d.unpin(ctx, x.root); err != nil {
-			return struct{}{}, err
-		}
+	if !root.Defined() {
+		return removed{}, nil
 	}
-	p, err := unixfs.ParsePath(in.Ref)
-	if err == nil && len(p.Segments) == 0 {
-		err = d.node.RemoveDownload(ctx, p.Root)
+
+	if err := d.unpin(ctx, root); err != nil {
+		return removed{}, err
 	}
-	if errors.Is(err, node.ErrNoDownload) {
-		err = nil
+	if err := d.node.RemoveDownload(ctx, root); err != nil && !errors.Is(err, node.ErrNoDownload) {
+		return removed{}, err
 	}
-	return struct{}{}, err
+	return removed{root}, nil
 }
 
 func (d *downloads) close() {

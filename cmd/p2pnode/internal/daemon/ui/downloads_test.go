@@ -94,6 +94,7 @@ func TestFinishedDownloadOutlastsARestart(t *testing.T) {
 	}
 
 	u.enter("#downloads [data-key=Remove]", "")
+	u.enter("#yes", "")
 	u.await("the end of the pin", func() bool {
 		_, err := adapter.Of(u.node).FindPin(t.Context(), root)
 		return errors.Is(err, node.ErrNotPinned)

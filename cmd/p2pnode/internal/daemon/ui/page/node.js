@@ -28,10 +28,11 @@ poll("peers", 3, async () => {
 poll("storage", 5, async () => {
   const { store } = await get("stat");
   if (!store) return;
-  const { taken_bytes: taken, size_max: limit } = store;
+  const { taken_bytes: taken, dead_bytes: dead, size_max: limit } = store;
   const free = Math.max(0, store.free_bytes);
   at("storage").value = taken / (limit || taken + free || 1);
-  setText(at("storage-text"), limit ? `${size(taken)} of ${size(limit)} used` : `${size(taken)} used, ${size(free)} free on the disk`);
+  const used = limit ? `${size(taken)} of ${size(limit)} used` : `${size(taken)} used, ${size(free)} free on the disk`;
+  setText(at("storage-text"), dead ? `${used}. Removed content still takes ${size(dead)}, which the node frees when it needs room.` : used);
 });
 
 // refreshHealth shows at once that an add has filled the storage, or that a removal has freed some.

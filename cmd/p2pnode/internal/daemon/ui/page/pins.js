@@ -4,16 +4,16 @@ import { browse, opener } from "./browse.js";
 import { actions, at, list, more, row, setText } from "./dom.js";
 import { button, confirmed, copy } from "./feedback.js";
 import { newestFirst, short, when } from "./format.js";
-import { refreshHealth } from "./node.js";
 import { poll } from "./poll.js";
+import { free } from "./space.js";
 
 let pins = [];
 
 async function unpin(cid, name) {
-  if (!await confirmed(`Unpin ${name}?`, "Its blocks become cache, which the node deletes when it needs space.", "Unpin")) return;
+  if (!await confirmed(`Unpin ${name}?`, "This node deletes its copy, except for what another pin, a ticket or a download needs.", "Unpin")) return;
   await post("pin/rm", { ref: cid });
+  free(cid, "kept");
   await refreshPins();
-  refreshHealth();
 }
 
 function pinRow(p) {

@@ -2,10 +2,11 @@
 import { ask, get } from "./api.js";
 import { browse, save } from "./browse.js";
 import { actions, at, bar, list, more, nameOf, row } from "./dom.js";
-import { button, errorOf, onSubmit, showError } from "./feedback.js";
+import { button, confirmed, errorOf, onSubmit, showError } from "./feedback.js";
 import { percent, short, size } from "./format.js";
 import { join } from "./join.js";
 import { poll } from "./poll.js";
+import { free } from "./space.js";
 
 export let downloads = [];
 let unfinished = []; // of earlier runs, and of other programs
@@ -17,10 +18,22 @@ function stateOf(d) {
   return [d.state === "complete" && "Ready to save", d.folder && "folder", amount];
 }
 
-async function change(route, body) {
-  await ask(route, body);
+async function retry(ref) {
+  await ask("downloads/retry", { ref });
+  await refresh();
+}
+
+async function remove(ref) {
+  const { root } = await ask("downloads/rm", { ref });
+  if (root) free(root, "downloads");
   await refreshUnfinished();
   await refresh();
+}
+
+// A finished download may be the only copy within reach, since its sender was told that it has arrived.
+async function removeFinished(ref, name) {
+  const effect = "This node deletes its copy, unless a pin or a ticket needs it. What you have saved stays.";
+  if (await confirmed(`Remove ${name}?`, effect, "Remove")) await remove(ref);
 }
 
 function downloadRow(d) {
@@ -30,12 +43,12 @@ function downloadRow(d) {
   return row(d.ref, nameOf(name), actions(
     complete && button("Save", name, () => save(d.ref, d.name), "primary"),
     complete && d.folder && button("Browse", name, () => browse(d.ref, name)),
-    d.error?.retryable && button("Retry", name, () => change("downloads/retry", { ref: d.ref })),
-    button(running ? "Cancel" : "Remove", name, () => change("downloads/rm", { ref: d.ref })),
+    d.error?.retryable && button("Retry", name, () => retry(d.ref)),
+    button(running ? "Cancel" : "Remove", name, () => (complete ? removeFinished(d.ref, name) : remove(d.ref))),
   ), running && bar(d.done, name), more(...stateOf(d)), d.error && errorOf(d.error));
 }
 
-const unfinishedRow = (u) => row(u.cid, nameOf(short(u.cid)), actions(button("Discard", short(u.cid), () => change("downloads/rm", { ref: u.cid }))),
+const unfinishedRow = (u) => row(u.cid, nameOf(short(u.cid)), actions(button("Discard", short(u.cid), () => remove(u.cid))),
   more("Unfinished", `${size(u.bytes)} here`, "paste its ticket or CID to resume"));
 
 // This list is polled less often, since the daemon walks each download to measure it.

@@ -4,8 +4,8 @@ import { browse, opener } from "./browse.js";
 import { actions, at, list, more, row } from "./dom.js";
 import { button, confirmed, showError } from "./feedback.js";
 import { newestFirst, short, size, when } from "./format.js";
-import { refreshHealth } from "./node.js";
 import { poll } from "./poll.js";
+import { free } from "./space.js";
 import { showTicket } from "./ticket.js";
 
 export let shares = [];
@@ -13,7 +13,8 @@ export let links = [];
 
 async function withdraw(t, name) {
   const rest = t.share.tickets.length > 1 ? "The other tickets for this content keep working." : "This node deletes its copy unless it is pinned.";
-  const { items: pins } = await get("pin/ls", { ref: t.share.version ?? t.share.cid });
+  const root = t.share.version ?? t.share.cid;
+  const { items: pins } = await get("pin/ls", { ref: root });
   const effect = pins.some((p) => !p.private) ? "The content stays public until you also unpin it: anyone with the ticket or the CID can still fetch it."
     : `The ticket stops working. Receivers keep what they have downloaded. ${rest}`;
   if (!await confirmed(`Withdraw the ticket for ${name}?`, effect, "Withdraw")) return;
@@ -22,8 +23,8 @@ async function withdraw(t, name) {
   const withdrawal = await post("tickets/withdraw", { ticket: t.id });
   const warning = { message: `The ticket is withdrawn, but all or part of ${name} is still public.`, hint: "A pin or a public ticket has the same content. Remove that too." };
   showError(at("shares").parentNode, withdrawal.public && warning);
+  free(root, "shares");
   await refreshShares();
-  refreshHealth();
 }
 
 function ticketRow(t) {
