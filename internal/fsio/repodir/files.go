@@ -36,6 +36,7 @@ const (
 	FoldersFolder   = "folders"
 	UploadsFolder   = "upload-links"
 	ClaimName       = "used-by"
+	PageDownloads   = "page-downloads.json"
 	// ConfiguredDenylists gets a backup's copies of the lists that lay elsewhere. The last list decides, and this name sorts last.
 	ConfiguredDenylists = DenylistsFolder + "/~configured"
 	// ReadingsPrefix and a document's ID name a file of readings, whose writers hold ReadingsLockName.
@@ -86,6 +87,7 @@ func Files() []Entry {
 		{"unfinished-*", Derived},       // the places of this machine's interrupted downloads
 		{ReadingsLockName, Derived},     // held while one of the next is written
 		{ReadingsPrefix + "*", Derived}, // the versions of documents that commands have last printed or saved
+		{PageDownloads, Derived},        // the names and sizes of the web page's unfinished downloads
 		{UploadsFolder, Derived},        // the keys and receipts of the links for uploads
 		{"backup.*", Derived},           // a backup's own records, which each run writes anew
 		{"state.new*", Derived},         // a backup's next state, while it arrives

@@ -29,10 +29,12 @@ const (
 )
 
 // downloads fetches content into the node's store, from where the browser saves it. A download's blocks are
-// held until it leaves the list. downloads_kept.go has those that outlast a restart.
+// held until it leaves the list. downloads_kept.go and downloads_unfinished.go bring downloads back after a restart.
 type downloads struct {
 	node    *node.Node
+	repo    string // its folder; may be empty
 	running sync.WaitGroup
+	writing sync.Mutex // orders the writes of the file of unfinished downloads; taken before mu
 
 	mu     sync.Mutex // guards the following fields, and those of each download
 	all    []*download
@@ -56,7 +58,7 @@ type status struct {
 	Name   string `json:"name"`
 	Size   uint64 `json:"size"` // bytes; 0 if unknown
 	Folder bool   `json:"folder"`
-	// State is "waiting" (for a sender), "fetching", "complete" or "failed".
+	// State is "waiting" (for a sender), "fetching", "complete", "failed" or "interrupted" (by a restart).
 	State string         `json:"state"`
 	Done  float64        `json:"done"` // from 0 to 1
 	Error *control.Error `json:"error,omitempty"`
@@ -154,6 +156,7 @@ func (d *downloads) start(ctx context.Context, x download) error {
 func (d *downloads) run(ctx context.Context, x *download) {
 	defer close(x.ended)
 	defer d.node.Session(ctx).Hold(x.path.Root)()
+	d.writeUnfinished()
 	err := d.fetch(ctx, x)
 	if err == nil {
 		err = d.keep(ctx, x)
@@ -166,6 +169,7 @@ func (d *downloads) run(ctx context.Context, x *download) {
 		x.State, x.Done = "complete", 1
 	}
 	d.mu.Unlock()
+	d.writeUnfinished()
 	if err != nil {
 		return
 	}
@@ -196,6 +200,7 @@ func (d *downloads) fetch(ctx context.Context, x *download) error {
 		x.Size = e.Size
 	}
 	d.mu.Unlock()
+	d.writeUnfinished()
 
 	for ; err == nil; e, err = tree.Next() {
 		if e.Type == unixfs.TypeDir {
@@ -252,6 +257,7 @@ func (d *downloads) remove(ctx context.Context, in struct{ Ref string }) (remove
 	d.mu.Lock()
 	x := d.drop(in.Ref)
 	d.mu.Unlock()
+	d.writeUnfinished()
 
 	// A download of another program has no entry, and is named by its CID.
 	root, _ := cid.Decode(in.Ref)

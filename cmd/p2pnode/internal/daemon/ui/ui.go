@@ -65,8 +65,9 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	}
 
 	mux := http.NewServeMux()
-	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n}, inbox: in}
+	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n, repo: o.Repo}, inbox: in}
 	p.downloads.restore(context.Background())
+	p.downloads.restoreUnfinished()
 	uploads := &answers{token: token}
 	saves := &saves{node: n}
 	docs := documents{n, new(doccache.Cache)}

@@ -9,12 +9,13 @@ import { poll } from "./poll.js";
 import { free } from "./space.js";
 
 export let downloads = [];
-let unfinished = []; // of earlier runs, and of other programs
+let unfinished = []; // as the node knows them, with those of other programs
 
 function stateOf(d) {
   const amount = d.size > 0 && size(d.size);
   if (d.state === "fetching") return [amount ? `${percent(d.done)} of ${amount}` : percent(d.done)];
   if (d.state === "waiting") return [d.done > 0 ? "Waiting for the sender to come back" : "Looking for the sender", amount];
+  if (d.state === "interrupted") return ["Interrupted", amount];
   return [d.state === "complete" && "Ready to save", d.folder && "folder", amount];
 }
 
@@ -43,6 +44,7 @@ function downloadRow(d) {
   return row(d.ref, nameOf(name), actions(
     complete && button("Save", name, () => save(d.ref, d.name), "primary"),
     complete && d.folder && button("Browse", name, () => browse(d.ref, name)),
+    d.state === "interrupted" && button("Resume", name, () => retry(d.ref), "primary"),
     d.error?.retryable && button("Retry", name, () => retry(d.ref)),
     button(running ? "Cancel" : "Remove", name, () => (complete ? removeFinished(d.ref, name) : remove(d.ref))),
   ), running && bar(d.done, name), more(...stateOf(d)), d.error && errorOf(d.error));
