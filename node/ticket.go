@@ -56,6 +56,27 @@ func (n *Node) Ticket(ctx context.Context, root cid.Cid) (string, error) {
 	})
 }
 
+// TicketWithID is Ticket for any valid ticket of a share.
+func (n adapterAPI) TicketWithID(ctx context.Context, root cid.Cid, id string) (string, error) {
+	return admitCall(ctx, n.Node, "make ticket "+id, func(ctx context.Context) (string, error) {
+		if n.host == nil {
+			return "", ErrOffline
+		}
+		s, err := n.shares.Get(ctx, root)
+		if err != nil {
+			return "", err
+		}
+
+		for _, t := range s.Tickets {
+			if t.Secret.ID() == id {
+				s.Tickets = []share.Ticket{t}
+				return n.ticketText(ctx, s), nil
+			}
+		}
+		return "", ErrNotShared
+	})
+}
+
 func (n *Node) ticketText(ctx context.Context, s share.Share) string {
 	t := s.Ticket(s.Newest())
 	t.Network, t.Private, t.Peer = n.network, n.private, peer.AddrInfo{ID: n.id, Addrs: n.routes.Await(ctx, t.Internet)}

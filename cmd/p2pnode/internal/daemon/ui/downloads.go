@@ -134,7 +134,7 @@ func (d *downloads) start(ctx context.Context, x download) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if i := d.index(x.Ref); i >= 0 && d.all[i].State == "complete" {
-		return nil
+		return refusal(fmt.Sprintf("You have already received this content, as “%s”.", d.all[i].Name), "Save it from the list below.")
 	}
 	d.drop(x.Ref) // a new ticket for the same content may name another sender
 	switch {

@@ -84,6 +84,7 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	mux.Handle("POST /ui/describe", route(token, saves.describe))
 	mux.Handle("POST /ui/secrets", route(token, secrets))
 	mux.Handle("POST /ui/free", route(token, space{n}.free))
+	mux.Handle("POST /ui/ticket", route(token, tickets{n}.show))
 	mux.Handle("POST /ui/qr", route(token, qrCode))
 	mux.Handle("POST /ui/downloads/add", route(token, p.downloads.add))
 	mux.Handle("POST /ui/downloads/ls", route(token, p.downloads.list))

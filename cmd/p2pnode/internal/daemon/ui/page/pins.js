@@ -16,6 +16,13 @@ async function unpin(cid, name) {
   await refreshPins();
 }
 
+// namePin names a new pin. One that has a name keeps it, and that name is returned.
+export async function namePin(cid, name) {
+  const { items: [pin] } = await get("pin/ls", { ref: cid });
+  if (!pin?.name) await post("pin/add", { ref: cid, name });
+  return pin?.name;
+}
+
 function pinRow(p) {
   const name = p.name || short(p.cid);
   return row(p.cid, opener(name, () => browse(p.cid, name, { isPublic: !p.private })),

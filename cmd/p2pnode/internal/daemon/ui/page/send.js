@@ -3,7 +3,7 @@ import { actions, at, bar, list, more, nameOf, row } from "./dom.js";
 import { button, errorOf } from "./feedback.js";
 import { percent } from "./format.js";
 import { refreshHealth } from "./node.js";
-import { refreshPins } from "./pins.js";
+import { namePin, refreshPins } from "./pins.js";
 import { refreshShares, showShare } from "./shares.js";
 import { bundle, chosen, dropped } from "./sources.js";
 import { upload } from "./upload.js";
@@ -35,10 +35,11 @@ const idle = () => view() === "transfers" && !document.querySelector("dialog[ope
 
 const namesShown = 5;
 
-// noteOn says what an upload has left out, or returns "".
-function noteOn({ secrets = [], repos = [] }) {
+// noteOn says what an upload has left out or found pinned, or returns "".
+function noteOn({ secrets = [], repos = [], earlierName }) {
   const names = secrets.slice(0, namesShown).join(", ") + (secrets.length > namesShown ? `, and ${secrets.length - namesShown} more` : "");
   return [
+    earlierName && `The same content was already pinned as “${earlierName}”. It is public under that name.`,
     names && `Left out ${names}, which may contain secrets. To include one, drop it by itself.`,
     repos.length && `Added without ${repos.join(", ")}: a repo holds a node's private key.`,
   ].filter(Boolean).join(" ");
@@ -48,12 +49,15 @@ async function perform(job, terms) {
   const { name } = job.source;
   try {
     const content = await job.source.read();
-    const added = await upload(content, { name, ...terms }, (sent) => { job.sent = sent; draw(); }, job.stop.signal);
+    const pins = job.zone === publishing;
+    const query = pins ? terms : { name, ...terms }; // a name would replace that of a pin with the same content
+    const added = await upload(content, query, (sent) => { job.sent = sent; draw(); }, job.stop.signal);
+    const earlierName = pins && await namePin(added.cid, name);
     await job.zone.refresh();
-    job.note = noteOn(content);
+    job.note = noteOn({ ...content, earlierName });
     if (!job.note) jobs.delete(job);
     draw();
-    if (added.ticket && !job.note && idle()) await showShare(added.cid, added);
+    if (added.ticket && !job.note && idle()) await showShare(added);
   } catch (e) {
     job.error = e;
     draw();

@@ -1,5 +1,5 @@
 // The tickets that this node has issued for files and folders.
-import { get, post } from "./api.js";
+import { ask, get, post } from "./api.js";
 import { browse, opener } from "./browse.js";
 import { actions, at, list, more, row } from "./dom.js";
 import { button, confirmed, showError } from "./feedback.js";
@@ -30,9 +30,8 @@ async function withdraw(t, name) {
 function ticketRow(t) {
   const { cid, folder, tickets } = t.share;
   const name = t.name || short(cid);
-  const newest = t.id === tickets.at(-1).id; // the daemon prints no other one again
   return row(t.id, opener(name, () => browse(t.share.version ?? cid, name, { share: cid })), actions(
-    newest && button("Show", name, async () => showShare(cid, await get("shares/ticket", { ref: cid }))),
+    button("Show", name, async () => show(cid, t, await ask("ticket", { share: cid, id: t.id }))),
     button("Withdraw", name, () => withdraw(t, name)),
   ), more(t.paused && "paused by a restore, until p2pnode shares resume", folder && "Folder", t.share.version && "live", size(t.share.size), t.expires ? `expires ${when(t.expires)}` : "never expires", t.internet && "internet",
     links.some((l) => l.ticket_id === t.id) && "web link", (t.public || t.legacy) && "readable by CID", tickets.length > 1 && `issued ${when(t.created)}`));
@@ -45,8 +44,10 @@ export const refreshShares = poll("shares", 2, async () => {
   list("shares", tickets, ticketRow, "Tickets for what you send appear here.");
 });
 
-// showShare shows the newest ticket of a share, given its text and route.
-export function showShare(cid, { ticket, route }) {
-  const t = shares.find((s) => s.cid === cid)?.tickets.at(-1) ?? {};
+// showShare shows the ticket that an add has just issued.
+export const showShare = (added) => show(added.cid, shares.find((s) => s.cid === added.cid)?.tickets.at(-1) ?? {}, added);
+
+// show takes a ticket as shares/ls describes it, and its text and route.
+function show(cid, t, { ticket, route }) {
   return showTicket({ ticket, route, name: t.name || short(cid), expires: t.expires ? when(t.expires) : "Never", command: "p2pnode get", linkable: true });
 }

@@ -1,0 +1,27 @@
+package ui
+
+import (
+	"context"
+
+	"github.com/ipfs/go-cid"
+
+	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/adapter"
+	"github.com/p2pnode/p2pnode/node"
+)
+
+// tickets shows any ticket again. The control API has only the newest of each share.
+type tickets struct{ node *node.Node }
+
+type ticketRef struct {
+	Share cid.Cid
+	ID    string
+}
+
+func (t tickets) show(ctx context.Context, in ticketRef) (control.Ticket, error) {
+	text, err := adapter.Of(t.node).TicketWithID(ctx, in.Share, in.ID)
+	if err != nil {
+		return control.Ticket{}, err
+	}
+	return control.Ticket{Ticket: text, Route: control.Route(t.node.TicketRoute(text))}, nil
+}
