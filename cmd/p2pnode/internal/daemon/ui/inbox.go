@@ -10,7 +10,7 @@ import (
 )
 
 // arrivalsMax is how many received files the page lists.
-const arrivalsMax = 50
+const arrivalsMax = 200
 
 // inbox runs the page's link for uploads. The daemon chooses the folder, so a request cannot direct a write.
 type inbox struct {
@@ -27,6 +27,7 @@ type inboxState struct {
 	Folder   string            `json:"folder"`
 	Link     uploadlink.State  `json:"link,omitzero"`
 	Arrivals []webupload.Event `json:"arrivals,omitempty"` // newest first
+	Earlier  int               `json:"earlier,omitempty"`  // arrivals that the list has dropped
 }
 
 // start replaces the link, and returns when the new one works.
@@ -97,4 +98,13 @@ func (in *inbox) add(e webupload.Event) {
 	defer in.mu.Unlock()
 	all := append([]webupload.Event{e}, in.state.Arrivals...)
 	in.state.Arrivals = all[:min(len(all), arrivalsMax)]
+	in.state.Earlier += len(all) - len(in.state.Arrivals)
+}
+
+// clear empties the list of arrivals. Their files stay.
+func (in *inbox) clear(context.Context, struct{}) (struct{}, error) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.state.Arrivals, in.state.Earlier = nil, 0
+	return struct{}{}, nil
 }

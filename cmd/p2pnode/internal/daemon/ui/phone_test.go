@@ -60,6 +60,8 @@ func TestPageShowsFoldersAndLinks(t *testing.T) {
 	phone.see("#rows", "An empty folder is not sent.")
 	u.look("inbox")
 	u.enter("#arrivals [data-key=End]", "")
+	u.see("#question-text", "cut off")
+	u.enter("#yes", "")
 	u.see("#inbox button", "")
 	if answer, err := http.Get(link); err == nil {
 		answer.Body.Close()

@@ -93,6 +93,7 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	mux.Handle("POST /ui/inbox/start", route(token, in.start))
 	mux.Handle("POST /ui/inbox/state", route(token, in.read))
 	mux.Handle("POST /ui/inbox/end", route(token, in.end))
+	mux.Handle("POST /ui/inbox/clear", route(token, in.clear))
 	mux.Handle("POST /ui/folders", route(token, liveFolders{o.Repo}.list))
 	mux.Handle("POST /ui/doc/outline", route(token, docs.outline))
 

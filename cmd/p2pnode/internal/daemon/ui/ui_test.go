@@ -43,7 +43,7 @@ func TestRoutesNeedTokenOrKey(t *testing.T) {
 	must.Succeed(t, err)
 	for _, route := range []string{"POST /ui/save", "POST /ui/describe", "POST /ui/qr", "POST /ui/secrets", "POST /ui/downloads/add", "POST /ui/downloads/ls",
 		"POST /ui/downloads/rm", "POST /ui/downloads/retry", "POST /ui/doc/outline", "GET http://localhost/p2pnode/socket", "GET /save/KEY",
-		"POST /ui/inbox/start", "POST /ui/inbox/state", "POST /ui/inbox/end", "POST /ui/folders", "POST /ui/free", "POST /ui/ticket"} {
+		"POST /ui/inbox/start", "POST /ui/inbox/state", "POST /ui/inbox/end", "POST /ui/folders", "POST /ui/free", "POST /ui/ticket", "POST /ui/inbox/clear"} {
 		method, path, _ := strings.Cut(route, " ")
 		w := httptest.NewRecorder()
 		page.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader("{}")))

@@ -1,7 +1,7 @@
 // The dialog that browses a folder, and saving. Content is never rendered in this origin: it opens on the
 // gateway if it is public, and otherwise at an address with a secret.
 import { ask, get, post } from "./api.js";
-import { actions, at, focusOn, h, nameOf, patch, row, rowsMax } from "./dom.js";
+import { actions, at, focusOn, h, nameOf, noteRow, patch, row, rowsMax } from "./dom.js";
 import { button, clearErrors, copy, run } from "./feedback.js";
 import { short, size } from "./format.js";
 import { gateway } from "./node.js";
@@ -49,7 +49,7 @@ async function draw(trail, limit) {
     button("Copy CID", name, () => copy(ref, "CID"))]);
   const note = file ? `A file of ${size(root.size)}.` : !items.length && "This folder is empty.";
   const sorted = more ? items : items.toSorted((a, b) => (b.kind === "directory") - (a.kind === "directory"));
-  patch(at("entries"), note ? [h("li", { class: "empty" }, note)] : [...sorted.map((e) => entryRow(trail, e)),
+  patch(at("entries"), note ? [noteRow(note)] : [...sorted.map((e) => entryRow(trail, e)),
     more && row("/more", actions(button("Show more", name, () => draw(trail, 2 * limit))))]);
 }
 

@@ -1,6 +1,6 @@
 // The Documents view: the list, new documents, and the state of the open one.
 import { ask, get, post } from "./api.js";
-import { at, focusOn, h, list, more, row, rowsMax, setText } from "./dom.js";
+import { at, focusOn, h, more, noteRow, patch, row, rowsMax, setText } from "./dom.js";
 import { clearErrors, copy, errorOf, onSubmit, run } from "./feedback.js";
 import { count, short } from "./format.js";
 import { atLeast, drawMembers } from "./members.js";
@@ -60,8 +60,8 @@ const refresh = poll("docs", 1, async () => {
   const d = items.find(isWanted) ?? (wanted && (await get("doc/ls", { match: wanted })).items.find(isWanted)) ?? items[0];
   wanted = d?.id;
   at("doc-filter").hidden = !match && items.length < searchFrom;
-  at("doc-filter").placeholder = cut ? `First ${rowsMax} shown; find by name` : "Find by name";
-  list("docs", items, docRow, match ? "No match." : "No documents yet.");
+  patch(at("docs"), [...items.map(docRow), !items.length && noteRow(match ? "No match." : "No documents yet."),
+    cut && noteRow(`Only the first ${rowsMax} are shown. Find the others by name.`)]);
   if (d) await drawDocument(d);
   else at("doc").hidden = true;
 });

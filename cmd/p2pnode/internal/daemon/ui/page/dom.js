@@ -68,8 +68,19 @@ export function focusOn(e) {
   e.focus({ preventScroll: true });
 }
 
-// list shows the first items as rows, or a sentence if there are none.
+export const noteRow = (...children) => h("li", { class: "empty" }, ...children);
+
+// list shows the first items as rows, with a button for more, or a sentence if there are none.
 export function list(id, items, toRow, empty) {
-  const note = items.length > rowsMax ? `and ${(items.length - rowsMax).toLocaleString()} more` : !items.length && empty;
-  patch(at(id), [...items.slice(0, rowsMax).map(toRow), note && h("li", { class: "empty" }, note)]);
+  const limit = Number(at(id).dataset.limit ?? rowsMax);
+  const showMore = () => {
+    at(id).dataset.limit = limit + rowsMax;
+    list(id, items, toRow, empty);
+  };
+
+  const rows = items.slice(0, limit).map(toRow);
+  const rest = items.length - rows.length;
+  if (rest) rows.push(noteRow(`and ${rest.toLocaleString()} more`, actions(h("button", { type: "button", onclick: showMore }, "Show more"))));
+  if (!items.length && empty) rows.push(noteRow(empty));
+  patch(at(id), rows);
 }
