@@ -44,8 +44,9 @@ func TestPageNamesRefusalWhileSending(t *testing.T) {
 	b.open(server.URL + page.Link())
 	b.see("#who", "peer")
 	b.drop(film)
-	b.see("#added", "storage limit is reached")
-	b.see("#added", "raise storage_max")
+	b.see("#added", "This node has no room for all of it.")
+	b.see("#added", "Remove a download, withdraw a ticket or unpin")
+	b.see("#added", "storage_max")
 }
 
 // Answers are kept for the holder of the token alone, and only those to its own uploads.

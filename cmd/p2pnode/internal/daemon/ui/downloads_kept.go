@@ -33,8 +33,7 @@ func (d *downloads) keep(ctx context.Context, x *download) error {
 		return err
 	}
 	if !isStored {
-		return &control.Error{Code: control.CodeFull, Retryable: true, Message: "the node has no room for all of it",
-			Hint: "remove other downloads or pins, or raise storage_max, and retry; p2pnode get --in-place needs no room in the node"}
+		return &control.Error{Code: control.CodeFull, Retryable: true, Message: "the node has no room for all of it"}
 	}
 
 	if !x.hasTicket || !errors.Is(n.CheckPublic(ctx, x.path.Root), node.ErrPrivate) {

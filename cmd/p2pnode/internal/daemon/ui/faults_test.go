@@ -123,6 +123,7 @@ func waitAndRetry(t *testing.T, provider, u user) {
 	must.Succeed(t, err)
 	u.enter("#ticket", late.Cid.String())
 	u.see("#downloads li:first-child [data-key=Retry]", "")
+	u.see("#downloads li:first-child .error", "No peer with this content was found.")
 	u.look("waiting")
 	_, err = provider.node.Add(t.Context(), strings.NewReader("late"), node.AddOptions{})
 	must.Succeed(t, err)

@@ -42,6 +42,7 @@ func changeMembers(t *testing.T, owner, guest user) {
 	_ = docs.Docs()[0].Sync(t.Context()) // it fails, and brings the news before the next periodic sync
 	guest.see("#doc-state", "has removed this device")
 	guest.see("#saved", "Read only")
+	guest.see(memberRow(card.Device)+" .badge", "removed")
 	owner.enter("textarea", "secret")
 	owner.see("#saved", "Saved")
 

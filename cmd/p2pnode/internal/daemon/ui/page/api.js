@@ -15,9 +15,9 @@ export const headers = { Authorization: `Bearer ${token}` };
 
 // A Failure has a hint on what to do. offline marks the loss of the daemon.
 export class Failure extends Error {
-  constructor({ message, hint, offline }) {
+  constructor({ message, code, hint, offline }) {
     super(message);
-    Object.assign(this, { hint, offline });
+    Object.assign(this, { code, hint, offline });
   }
 }
 

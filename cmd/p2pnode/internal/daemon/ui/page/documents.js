@@ -1,5 +1,5 @@
 // The Documents view: the list, new documents, and the state of the open one.
-import { ask, get, post } from "./api.js";
+import { ask, Failure, get, post } from "./api.js";
 import { at, focusOn, h, more, noteRow, patch, row, rowsMax, setText } from "./dom.js";
 import { clearErrors, copy, errorOf, onSubmit, run } from "./feedback.js";
 import { count, short } from "./format.js";
@@ -46,7 +46,7 @@ async function drawDocument(d) {
   const role = self && !d.removed_by ? self.role : "none";
   setText(at("doc-title"), titleOf(d));
   setText(at("doc-state"), stateOf(d, self, outline.locked));
-  drawMembers({ id: d.id, title: titleOf(d), private: Boolean(d.private), self: outline.author, role }, members);
+  drawMembers({ id: d.id, title: titleOf(d), private: Boolean(d.private), self: outline.author, role, removed: Boolean(d.removed_by) }, members);
   await drawTexts({ ...outline, id: d.id, writable: atLeast(role, "write") });
   shown = d;
   at("doc").hidden = false;
@@ -86,6 +86,7 @@ function showRecoveryKey(title, key) {
 
 onSubmit("create", async () => {
   const name = at("doc-name").value.trim();
+  if (!name) throw new Failure({ message: "A document needs a name.", hint: "Type one that is not only spaces." });
   const d = await (at("doc-private").checked ? post("doc/create-private", { name }) : post("doc/create", { name, public: true }));
   at("doc-name").value = "";
   at("doc-private").checked = true;

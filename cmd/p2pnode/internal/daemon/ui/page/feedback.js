@@ -1,10 +1,14 @@
 // Buttons, forms and their outcome. An error appears in the row, form or card whose action failed.
 import { at, h } from "./dom.js";
+import { inPageWords } from "./words.js";
 
 const toastTime = 2500; // milliseconds
 
-export const errorOf = ({ message, hint }, attributes) => h("span", { class: "more error", role: "alert", ...attributes },
-  h("span", { class: "cause" }, message), hint && h("span", { class: "hint" }, hint));
+export function errorOf(error, attributes) {
+  const { message, hint } = inPageWords(error);
+  return h("span", { class: "more error", role: "alert", ...attributes },
+    h("span", { class: "cause" }, message), hint && h("span", { class: "hint" }, hint));
+}
 
 // showError replaces the error of a place; without an error it clears it. Each kind of error has its own slot.
 export function showError(place, error, kind = "action") {
@@ -33,6 +37,14 @@ export async function run(control, action) {
     control.removeAttribute("aria-busy");
   }
 }
+
+// The second click of a double click would hit whatever the first has put under the pointer: the next row's Remove, or
+// the answer to a question. So no button takes it.
+addEventListener("click", (e) => {
+  if (e.detail < 2 || !e.target.closest("button")) return;
+  e.preventDefault();
+  e.stopPropagation();
+}, { capture: true });
 
 // button has its subject in its accessible name, since a list repeats the same verbs.
 export const button = (verb, subject, action, kind) => h("button", {

@@ -8,7 +8,7 @@ import { showTicket } from "./ticket.js";
 const ranks = ["none", "read", "write", "manage", "owner", "recovery"];
 export const atLeast = (role, least) => ranks.indexOf(role) >= ranks.indexOf(least);
 
-let doc = null; // its id, title, private, and the role of this node
+let doc = null; // its id, title, private, and of this node: self, role and removed
 
 const removalText = "The document gets a new key. They keep what they have already read, and their edits stay.";
 
@@ -33,8 +33,10 @@ function describe(m, further) {
 function memberRow(m, i, all) {
   const further = Boolean(m.person) && all[i - 1]?.person === m.person;
   const removable = doc.private && atLeast(doc.role, "manage") && !atLeast(m.role, doc.role);
+  const removed = doc.removed && m.author === doc.self; // a removed device keeps the list from before
+  const role = m.keeper ? "keeper" : m.role;
   const li = row(m.author, h("code", { class: "name", title: m.author }, short(m.author)),
-    actions(h("span", { class: "badge" }, m.keeper ? "keeper" : m.role),
+    actions(h("span", { class: "badge" }, removed ? "removed" : role),
       removable && button("Remove", short(m.author), () => remove(m, further || Boolean(m.keeper)))),
     more(m.author === doc.self && "This node", describe(m, further)));
   li.classList.toggle("device", further);

@@ -11,7 +11,9 @@ let doc = null; // its id, writable, texts and values
 let path = null; // of the text that is shown
 let editor = null;
 
-const pointer = (keys) => keys.map((k) => `/${k.replaceAll("~", "~0").replaceAll("/", "~1")}`).join("");
+// Different paths may have the same label, but never the same ID.
+const idOf = (keys) => JSON.stringify(keys);
+const labelOf = (keys) => keys.join(" › ");
 
 function drawState() {
   if (!editor) return;
@@ -24,30 +26,30 @@ function drawState() {
 }
 
 function select(keys) {
-  const id = doc.id + pointer(keys);
+  const id = doc.id + idOf(keys);
   path = keys;
   for (const [other, e] of editors) {
     if (other === id || e.unsaved) continue;
     e.close();
     editors.delete(other);
   }
-  if (!editors.has(id)) editors.set(id, new Editor(doc.id, path, `Text ${pointer(path)}`, drawState));
+  if (!editors.has(id)) editors.set(id, new Editor(doc.id, path, `Text ${labelOf(path)}`, drawState));
   editor = editors.get(id);
   if (!editor.area.isConnected) at("editor").replaceChildren(editor.area);
-  const paths = new Map([...doc.texts, path].map((p) => [pointer(p), p])); // a new text exists only once it is typed in
-  patch(at("texts"), [...paths].map(([name, p]) => h("option", { value: JSON.stringify(p), "data-key": name }, name)));
-  at("texts").value = JSON.stringify(path);
+  const paths = new Map([...doc.texts, path].map((p) => [idOf(p), p])); // a new text exists only once it is typed in
+  patch(at("texts"), [...paths].map(([value, p]) => h("option", { value, "data-key": value }, labelOf(p))));
+  at("texts").value = idOf(path);
   drawState();
   return editor.ready;
 }
 
 // drawTexts shows a document, or a newer version of the one that is shown.
 export function drawTexts(next) {
-  const untouched = editor && !editor.area.value && pointer(path) === `/${firstKey}`;
+  const untouched = editor && !editor.area.value && idOf(path) === idOf([firstKey]);
   if (doc?.id !== next.id || untouched) path = next.texts[0] ?? [firstKey];
   doc = next;
   at("new-text").hidden = !doc.writable;
-  list("values", doc.values, (v) => row(pointer(v.path), nameOf(pointer(v.path)), more(v.preview)));
+  list("values", doc.values, (v) => row(idOf(v.path), nameOf(labelOf(v.path)), more(v.preview)));
   return select(path);
 }
 

@@ -9,6 +9,11 @@ const viewOf = (link) => link.hash.slice("#/".length);
 export const view = () => viewOf(current());
 
 export function showView() {
+  // A dialog belongs to the view that opened it. One that only its own button may close has something to lose.
+  if (at(`${view()}-view`).hidden) {
+    for (const dialog of document.querySelectorAll("dialog[open]:not([closedby=none])")) dialog.close();
+  }
+
   for (const a of links) {
     at(`${viewOf(a)}-view`).hidden = a !== current();
     a.ariaCurrent = a === current() ? "page" : null;
