@@ -2,13 +2,11 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/ipfs/go-cid"
 
-	"github.com/p2pnode/p2pnode/blockstore/disk"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 	"github.com/p2pnode/p2pnode/node/internal/store/retain"
 )
@@ -65,7 +63,7 @@ func (n *Node) GC(ctx context.Context, o GCOptions) (_ GCResult, err error) {
 // A block that a running call uses goes after that call. Unlike GC, it walks only this content and leaves other cache alone.
 func (n adapterAPI) Free(ctx context.Context, root cid.Cid) error {
 	return n.admit(ctx, "free "+root.String(), func(ctx context.Context) error {
-		if err := n.flush(ctx); err != nil && !errors.Is(err, disk.ErrFull) { // a full store needs the space most
+		if err := n.flush(ctx); err != nil { // a cancelled fetch may have blocks to write
 			return err
 		}
 		if err := n.collector.Remove(ctx, root); err != nil {

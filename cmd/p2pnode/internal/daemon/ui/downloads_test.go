@@ -67,7 +67,7 @@ func TestDownloadThatDoesNotFitIsNotReady(t *testing.T) {
 	}
 }
 
-func TestFinishedDownloadOutlastsARestart(t *testing.T) {
+func TestDownloadsOutlastARestart(t *testing.T) {
 	testbed.Long(t)
 	sender, u := newNode(t), newUser(t, 1280, "light")
 	repo, data := node.Options{Repo: t.TempDir()}, noise(3<<20)
@@ -77,6 +77,14 @@ func TestFinishedDownloadOutlastsARestart(t *testing.T) {
 	u.see("#downloads", "Ready to save")
 	must.Succeed(t, sender.Unshare(t.Context(), root))
 	must.Succeed(t, sender.Close())
+
+	// A second download is unfinished, since its sender is away.
+	away := node.Options{Repo: t.TempDir(), Network: "test", NoMDNS: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}}
+	late := must.Get(node.Open(t.Context(), away))
+	ticket := share(t, late, noise(2000), node.ShareOptions{Name: "late.bin"})
+	must.Succeed(t, late.Close())
+	u.enter("#ticket", ticket)
+	u.see("#downloads li:first-child", "late.bin")
 	stop()
 
 	offline := must.Get(node.Open(t.Context(), node.Options{Repo: repo.Repo, Offline: true}))
@@ -99,4 +107,12 @@ func TestFinishedDownloadOutlastsARestart(t *testing.T) {
 		_, err := adapter.Of(u.node).FindPin(t.Context(), root)
 		return errors.Is(err, node.ErrNotPinned)
 	})
+
+	u.see("#downloads li:only-child", "late.bin")
+	u.see("#downloads", "Interrupted · 2.0 kB")
+	late = must.Get(node.Open(t.Context(), away))
+	defer late.Close()
+	must.Succeed(t, late.Connect(t.Context(), u.node.Addrs()[0]))
+	u.enter("#downloads [data-key=Resume]", "")
+	u.see("#downloads", "Ready to save · 2.0 kB")
 }

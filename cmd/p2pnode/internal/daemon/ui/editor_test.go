@@ -49,7 +49,39 @@ func TestAKeyNeverReplacesAPeersText(t *testing.T) {
 	u.Press("Ctrl+z")
 	u.See(`document.querySelector("textarea").value`, "Bob: 🙂 red car")
 
+	arrive("- tea")
+	addLinesAtOnce(t, u)
 	typeInAnItem(t, u)
+	chooseNames(u)
+}
+
+// addLinesAtOnce has the user and a peer begin a line after "- tea", with the same letters.
+func addLinesAtOnce(t *testing.T, u user) {
+	doc := must.Get(u.node.Docs()).Docs()[0]
+	u.see("#saved", "Saved")
+	u.faults.noSync.Store(true)
+	(*u.faults.socket.Load()).Close()
+	u.Eval("document.activeElement.setSelectionRange(5, 5)")
+	u.Write("\n- ")
+	must.Get(doc.Update(t.Context(), func(tx *crdt.Tx) error { tx.Text("body").Insert(5, "\n- eggs"); return nil }))
+	u.faults.noSync.Store(false)
+
+	u.see("textarea", "eggs")
+	u.Write("milk")
+	u.See(`document.querySelector("textarea").value.split("\n").sort()`, []string{"- eggs", "- milk", "- tea"})
+	u.await("the stored text", func() bool {
+		text, _, _ := doc.Get(t.Context(), "body")
+		return text == u.Eval(`document.querySelector("textarea").value`)
+	})
+}
+
+// chooseNames needs an open document.
+func chooseNames(u user) {
+	u.enter("#text-key", "notes/day 1")
+	u.See(`document.querySelector("#texts").selectedOptions[0].text`, "notes/day 1")
+
+	u.enter("#doc-name", "   ")
+	u.see("#create .error", "needs a name")
 }
 
 // typeInAnItem checks that typing applies to the version that was shown, in a text of a list's item.
