@@ -249,7 +249,7 @@ func (d *downloads) list(context.Context, struct{}) (listed, error) {
 }
 
 type removed struct {
-	Root cid.Cid `json:"root,omitzero"` // of the blocks that the page may now free; unset if none has arrived
+	Root string `json:"root,omitempty"` // of the blocks that the page may now free; unset if none has arrived
 }
 
 // remove stops a download, and ends everything that keeps its blocks for it.
@@ -275,7 +275,7 @@ func (d *downloads) remove(ctx context.Context, in struct{ Ref string }) (remove
 	if err := d.node.RemoveDownload(ctx, root); err != nil && !errors.Is(err, node.ErrNoDownload) {
 		return removed{}, err
 	}
-	return removed{root}, nil
+	return removed{root.String()}, nil
 }
 
 func (d *downloads) close() {

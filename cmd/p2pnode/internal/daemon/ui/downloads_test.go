@@ -101,8 +101,7 @@ func TestDownloadsOutlastARestart(t *testing.T) {
 		t.Errorf("the content is not private: %v", err)
 	}
 
-	u.enter("#downloads [data-key=Remove]", "")
-	u.enter("#yes", "")
+	u.confirm(`#downloads [aria-label="Remove: film.bin"]`)
 	u.await("the end of the pin", func() bool {
 		_, err := adapter.Of(u.node).FindPin(t.Context(), root)
 		return errors.Is(err, node.ErrNotPinned)

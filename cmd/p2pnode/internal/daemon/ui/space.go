@@ -14,9 +14,10 @@ import (
 type space struct{ node *node.Node }
 
 // free deletes the blocks below Root that nothing else keeps. It goes on if the tab is closed.
-func (s space) free(ctx context.Context, in struct{ Root cid.Cid }) (struct{}, error) {
-	if !in.Root.Defined() {
-		return struct{}{}, refusal("the request names no content", "")
+func (s space) free(ctx context.Context, in struct{ Root string }) (struct{}, error) {
+	root, err := cid.Decode(in.Root)
+	if err != nil {
+		return struct{}{}, err
 	}
-	return struct{}{}, adapter.Of(s.node).Free(context.WithoutCancel(ctx), in.Root)
+	return struct{}{}, adapter.Of(s.node).Free(context.WithoutCancel(ctx), root)
 }

@@ -13,13 +13,12 @@ import (
 // tickets shows any ticket again. The control API has only the newest of each share.
 type tickets struct{ node *node.Node }
 
-type ticketRef struct {
-	Share cid.Cid
-	ID    string
-}
-
-func (t tickets) show(ctx context.Context, in ticketRef) (control.Ticket, error) {
-	text, err := adapter.Of(t.node).TicketWithID(ctx, in.Share, in.ID)
+func (t tickets) show(ctx context.Context, in struct{ Share, ID string }) (control.Ticket, error) {
+	root, err := cid.Decode(in.Share)
+	if err != nil {
+		return control.Ticket{}, err
+	}
+	text, err := adapter.Of(t.node).TicketWithID(ctx, root, in.ID)
 	if err != nil {
 		return control.Ticket{}, err
 	}
