@@ -11,7 +11,7 @@ const rewordings = [
     hint: "Remove a download, withdraw a ticket or unpin something, and try again. Node shows the space; the setting storage_max limits it.",
   },
   { code: codes.notFound, hinting: "new ticket", message: "The ticket was withdrawn, or has expired.", hint: "Ask the sender for a new one." },
-  { code: codes.notFound, hinting: "connect to a provider", message: "No peer with this content was found.", hint: "Try again when its sender is online, or ask for a ticket." },
+  { code: codes.notFound, hinting: "peers connect", message: "No peer with this content was found.", hint: "Try again when its sender is online, or ask for a ticket." },
   { code: codes.notFound, hinting: "to list pins", message: "This is no longer pinned." },
   { code: codes.notFound, hinting: "to list shares", message: "This ticket has already ended." },
   { code: codes.timeout, message: "No answer came in time.", hint: "Try again when the other side is online." },
