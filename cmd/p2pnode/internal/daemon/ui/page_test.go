@@ -142,6 +142,7 @@ func TestPage(t *testing.T) {
 	desk.look("node")
 	desk.open(desk.server.URL) // the tab has the token
 	desk.see("#shares", "album")
+	desk.see("nav a[aria-current]", "Transfers") // all modules have loaded
 	desk.server.Close()
 	desk.see("#error", "does not answer")
 }
