@@ -60,7 +60,7 @@ func TestDownloadThatDoesNotFitIsNotReady(t *testing.T) {
 	sender, u := newNode(t), newUser(t, 1280, "light")
 	u.startDaemon(node.Options{Store: smallStore{blockstore.NewMem()}})
 	for name, isPublic := range map[string]bool{"private": false, "public": true} {
-		u.enter("#ticket", share(t, sender, noise(3<<20), node.ShareOptions{Name: name, Public: isPublic}))
+		u.receive(share(t, sender, noise(3<<20), node.ShareOptions{Name: name, Public: isPublic}))
 		u.see("#downloads li:first-child", name)
 		u.See(`document.querySelector("#downloads li:first-child button").textContent`, "Retry")
 		u.see("#downloads li:first-child .error", "no room")
@@ -73,7 +73,7 @@ func TestDownloadsOutlastARestart(t *testing.T) {
 	repo, data := node.Options{Repo: t.TempDir()}, noise(3<<20)
 	root := must.Get(sender.Add(t.Context(), bytes.NewReader(data), node.AddOptions{OnlyHash: true})).Cid
 	stop := u.startDaemon(repo)
-	u.enter("#ticket", share(t, sender, data, node.ShareOptions{Name: "film.bin"}))
+	u.receive(share(t, sender, data, node.ShareOptions{Name: "film.bin"}))
 	u.see("#downloads", "Ready to save")
 	must.Succeed(t, sender.Unshare(t.Context(), root))
 	must.Succeed(t, sender.Close())
@@ -83,7 +83,7 @@ func TestDownloadsOutlastARestart(t *testing.T) {
 	late := must.Get(node.Open(t.Context(), away))
 	ticket := share(t, late, noise(2000), node.ShareOptions{Name: "late.bin"})
 	must.Succeed(t, late.Close())
-	u.enter("#ticket", ticket)
+	u.receive(ticket)
 	u.see("#downloads li:first-child", "late.bin")
 	stop()
 

@@ -30,6 +30,13 @@ func TestLists(t *testing.T) {
 	showMore(u)
 }
 
+// receive submits a ticket, and waits until the form takes another.
+func (u user) receive(ticket string) {
+	u.t.Helper()
+	u.enter("#ticket", ticket)
+	u.See(`document.querySelector("#receive [aria-busy]")`, nil)
+}
+
 // confirm presses a button, and answers its question with yes.
 func (u user) confirm(selector string) {
 	u.t.Helper()
@@ -75,7 +82,7 @@ func removalsFreeSpace(t *testing.T, sender *node.Node, u user) {
 	}
 	awaitFreed()
 
-	u.enter("#ticket", share(t, sender, noise(size), node.ShareOptions{Name: "received"}))
+	u.receive(share(t, sender, noise(size), node.ShareOptions{Name: "received"}))
 	u.confirm("#downloads [data-key=Remove]")
 	u.seeRows("#downloads", 0)
 	awaitFreed()
@@ -108,9 +115,9 @@ func sendTwice(t *testing.T, u user) {
 
 func receiveTwice(t *testing.T, sender *node.Node, u user) {
 	data := noise(1000)
-	u.enter("#ticket", share(t, sender, data, node.ShareOptions{Name: "first.txt"}))
+	u.receive(share(t, sender, data, node.ShareOptions{Name: "first.txt"}))
 	u.see("#downloads", "Ready to save")
-	u.enter("#ticket", share(t, sender, data, node.ShareOptions{Name: "second.txt"}))
+	u.receive(share(t, sender, data, node.ShareOptions{Name: "second.txt"}))
 	u.see("#receive .error", "already received this content, as “first.txt”")
 	u.Eval(`document.querySelector("#ticket").value = ""`)
 }
@@ -121,9 +128,8 @@ func doubleClickCancelsOne(t *testing.T, u user) {
 	tickets := []string{share(t, gone, noise(10), node.ShareOptions{Name: "older"}), share(t, gone, noise(10), node.ShareOptions{Name: "newer"})}
 	must.Succeed(t, gone.Close())
 	for i, ticket := range tickets {
-		u.enter("#ticket", ticket)
+		u.receive(ticket)
 		u.seeRows("#downloads", 2+i)
-		u.See(`document.querySelector("#receive [aria-busy]")`, nil)
 	}
 
 	const cancel = "#downloads li:first-child [data-key=Cancel]"
