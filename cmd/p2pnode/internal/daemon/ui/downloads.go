@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,10 +29,12 @@ const (
 )
 
 // downloads fetches content into the node's store, from where the browser saves it. A download's blocks are
-// held until it leaves the list. downloads_kept.go has those that outlast a restart.
+// held until it leaves the list. downloads_kept.go and downloads_unfinished.go bring downloads back after a restart.
 type downloads struct {
 	node    *node.Node
+	repo    string // its folder; may be empty
 	running sync.WaitGroup
+	writing sync.Mutex // orders the writes of the file of unfinished downloads; taken before mu
 
 	mu     sync.Mutex // guards the following fields, and those of each download
 	all    []*download
@@ -55,7 +58,7 @@ type status struct {
 	Name   string `json:"name"`
 	Size   uint64 `json:"size"` // bytes; 0 if unknown
 	Folder bool   `json:"folder"`
-	// State is "waiting" (for a sender), "fetching", "complete" or "failed".
+	// State is "waiting" (for a sender), "fetching", "complete", "failed" or "interrupted" (by a restart).
 	State string         `json:"state"`
 	Done  float64        `json:"done"` // from 0 to 1
 	Error *control.Error `json:"error,omitempty"`
@@ -131,7 +134,7 @@ func (d *downloads) start(ctx context.Context, x download) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if i := d.index(x.Ref); i >= 0 && d.all[i].State == "complete" {
-		return nil
+		return refusal(fmt.Sprintf("You have already received this content, as “%s”.", d.all[i].Name), "Save it from the list below.")
 	}
 	d.drop(x.Ref) // a new ticket for the same content may name another sender
 	switch {
@@ -153,6 +156,7 @@ func (d *downloads) start(ctx context.Context, x download) error {
 func (d *downloads) run(ctx context.Context, x *download) {
 	defer close(x.ended)
 	defer d.node.Session(ctx).Hold(x.path.Root)()
+	d.writeUnfinished()
 	err := d.fetch(ctx, x)
 	if err == nil {
 		err = d.keep(ctx, x)
@@ -165,6 +169,7 @@ func (d *downloads) run(ctx context.Context, x *download) {
 		x.State, x.Done = "complete", 1
 	}
 	d.mu.Unlock()
+	d.writeUnfinished()
 	if err != nil {
 		return
 	}
@@ -195,6 +200,7 @@ func (d *downloads) fetch(ctx context.Context, x *download) error {
 		x.Size = e.Size
 	}
 	d.mu.Unlock()
+	d.writeUnfinished()
 
 	for ; err == nil; e, err = tree.Next() {
 		if e.Type == unixfs.TypeDir {
@@ -242,27 +248,34 @@ func (d *downloads) list(context.Context, struct{}) (listed, error) {
 	return out, nil
 }
 
-// remove stops a download and turns its blocks into cache.
-func (d *downloads) remove(ctx context.Context, in struct{ Ref string }) (struct{}, error) {
+type removed struct {
+	Root string `json:"root,omitempty"` // of the blocks that the page may now free; unset if none has arrived
+}
+
+// remove stops a download, and ends everything that keeps its blocks for it.
+func (d *downloads) remove(ctx context.Context, in struct{ Ref string }) (removed, error) {
 	d.mu.Lock()
 	x := d.drop(in.Ref)
 	d.mu.Unlock()
+	d.writeUnfinished()
+
+	// A download of another program has no entry, and is named by its CID.
+	root, _ := cid.Decode(in.Ref)
 	if x != nil {
 		<-x.ended // the node records an unfinished download as the fetch ends
+		root = cmp.Or(x.root, root)
 	}
-	if x != nil && x.root.Defined() {
-		if err := d.unpin(ctx, x.root); err != nil {
-			return struct{}{}, err
-		}
+	if !root.Defined() {
+		return removed{}, nil
 	}
-	p, err := unixfs.ParsePath(in.Ref)
-	if err == nil && len(p.Segments) == 0 {
-		err = d.node.RemoveDownload(ctx, p.Root)
+
+	if err := d.unpin(ctx, root); err != nil {
+		return removed{}, err
 	}
-	if errors.Is(err, node.ErrNoDownload) {
-		err = nil
+	if err := d.node.RemoveDownload(ctx, root); err != nil && !errors.Is(err, node.ErrNoDownload) {
+		return removed{}, err
 	}
-	return struct{}{}, err
+	return removed{root.String()}, nil
 }
 
 func (d *downloads) close() {

@@ -60,23 +60,31 @@ func TestDownloadThatDoesNotFitIsNotReady(t *testing.T) {
 	sender, u := newNode(t), newUser(t, 1280, "light")
 	u.startDaemon(node.Options{Store: smallStore{blockstore.NewMem()}})
 	for name, isPublic := range map[string]bool{"private": false, "public": true} {
-		u.enter("#ticket", share(t, sender, noise(3<<20), node.ShareOptions{Name: name, Public: isPublic}))
+		u.receive(share(t, sender, noise(3<<20), node.ShareOptions{Name: name, Public: isPublic}))
 		u.see("#downloads li:first-child", name)
 		u.See(`document.querySelector("#downloads li:first-child button").textContent`, "Retry")
 		u.see("#downloads li:first-child .error", "no room")
 	}
 }
 
-func TestFinishedDownloadOutlastsARestart(t *testing.T) {
+func TestDownloadsOutlastARestart(t *testing.T) {
 	testbed.Long(t)
 	sender, u := newNode(t), newUser(t, 1280, "light")
 	repo, data := node.Options{Repo: t.TempDir()}, noise(3<<20)
 	root := must.Get(sender.Add(t.Context(), bytes.NewReader(data), node.AddOptions{OnlyHash: true})).Cid
 	stop := u.startDaemon(repo)
-	u.enter("#ticket", share(t, sender, data, node.ShareOptions{Name: "film.bin"}))
+	u.receive(share(t, sender, data, node.ShareOptions{Name: "film.bin"}))
 	u.see("#downloads", "Ready to save")
 	must.Succeed(t, sender.Unshare(t.Context(), root))
 	must.Succeed(t, sender.Close())
+
+	// A second download is unfinished, since its sender is away.
+	away := node.Options{Repo: t.TempDir(), Network: "test", NoMDNS: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}}
+	late := must.Get(node.Open(t.Context(), away))
+	ticket := share(t, late, noise(2000), node.ShareOptions{Name: "late.bin"})
+	must.Succeed(t, late.Close())
+	u.receive(ticket)
+	u.see("#downloads li:first-child", "late.bin")
 	stop()
 
 	offline := must.Get(node.Open(t.Context(), node.Options{Repo: repo.Repo, Offline: true}))
@@ -93,9 +101,17 @@ func TestFinishedDownloadOutlastsARestart(t *testing.T) {
 		t.Errorf("the content is not private: %v", err)
 	}
 
-	u.enter("#downloads [data-key=Remove]", "")
+	u.confirm(`#downloads [aria-label="Remove: film.bin"]`)
 	u.await("the end of the pin", func() bool {
 		_, err := adapter.Of(u.node).FindPin(t.Context(), root)
 		return errors.Is(err, node.ErrNotPinned)
 	})
+
+	u.see("#downloads li:only-child", "late.bin")
+	u.see("#downloads", "Interrupted · 2.0 kB")
+	late = must.Get(node.Open(t.Context(), away))
+	defer late.Close()
+	must.Succeed(t, late.Connect(t.Context(), u.node.Addrs()[0]))
+	u.enter("#downloads [data-key=Resume]", "")
+	u.see("#downloads", "Ready to save · 2.0 kB")
 }

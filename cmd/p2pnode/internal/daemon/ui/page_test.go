@@ -142,6 +142,7 @@ func TestPage(t *testing.T) {
 	desk.look("node")
 	desk.open(desk.server.URL) // the tab has the token
 	desk.see("#shares", "album")
+	desk.see("nav a[aria-current]", "Transfers") // all modules have loaded
 	desk.server.Close()
 	desk.see("#error", "does not answer")
 }
@@ -225,6 +226,7 @@ func withdraw(t *testing.T, from, to user) {
 	from.see("#shares li:only-child", "page.html")
 	to.enter("#ticket", ticket)
 	to.see("#downloads .error", "withdrawn")
+	to.see("#downloads .hint", "Ask the sender for a new one.")
 	to.enter("#ticket", ticket[:60])
 	to.see("#receive .hint", "copy")
 	to.look("errors")
@@ -294,16 +296,21 @@ func TestPageLeavesOutSecretsAndFollowsAPath(t *testing.T) {
 	dir := filepath.Dir(file(t, ".env", []byte("TOKEN=1")))
 	must.Do(os.WriteFile(filepath.Join(dir, "deploy"), []byte("-----BEGIN PRIVATE KEY-----\n"), 0o600))
 	must.Do(os.WriteFile(filepath.Join(dir, "page.txt"), []byte("a page."), 0o600))
+	must.Do(os.Mkdir(filepath.Join(dir, ".ssh"), 0o700))
+	must.Do(os.WriteFile(filepath.Join(dir, ".ssh", "id_rsa"), []byte("-----BEGIN OPENSSH PRIVATE KEY-----\n"), 0o600))
 	u.drop(dir)
 	u.see("#added", ".env")
+	u.see("#added", ".ssh/id_rsa")
 	u.see("#added", "deploy")
 
 	u.enter("#shares .name", "")
 	u.see("#entries", "page.txt")
-	u.See(`document.querySelectorAll("#entries li").length`, 1)
+	u.See(`[...document.querySelectorAll("#entries .name")].map((e) => e.textContent)`, []string{".ssh/", "page.txt"})
 	u.Eval(`window.open = (url) => { window.opened = url; }; null`)
 	u.click("#entries [data-key=Open]")
 	u.See("window.opened", "http://127.0.0.1:1/secret/page.txt")
+	u.enter("#entries .link", "")
+	u.see("#entries", "This folder is empty.")
 	u.Press("Escape")
 
 	u.enter("#shares [data-key=Show]", "")

@@ -65,8 +65,9 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	}
 
 	mux := http.NewServeMux()
-	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n}, inbox: in}
+	p := &Page{Handler: mux, token: token, downloads: &downloads{node: n, repo: o.Repo}, inbox: in}
 	p.downloads.restore(context.Background())
+	p.downloads.restoreUnfinished()
 	uploads := &answers{token: token}
 	saves := &saves{node: n}
 	docs := documents{n, new(doccache.Cache)}
@@ -82,6 +83,8 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	mux.Handle("POST /ui/save", route(token, saves.link))
 	mux.Handle("POST /ui/describe", route(token, saves.describe))
 	mux.Handle("POST /ui/secrets", route(token, secrets))
+	mux.Handle("POST /ui/free", route(token, space{n}.free))
+	mux.Handle("POST /ui/ticket", route(token, tickets{n}.show))
 	mux.Handle("POST /ui/qr", route(token, qrCode))
 	mux.Handle("POST /ui/downloads/add", route(token, p.downloads.add))
 	mux.Handle("POST /ui/downloads/ls", route(token, p.downloads.list))
@@ -90,6 +93,7 @@ func New(n *node.Node, api http.Handler, o Options) (*Page, error) {
 	mux.Handle("POST /ui/inbox/start", route(token, in.start))
 	mux.Handle("POST /ui/inbox/state", route(token, in.read))
 	mux.Handle("POST /ui/inbox/end", route(token, in.end))
+	mux.Handle("POST /ui/inbox/clear", route(token, in.clear))
 	mux.Handle("POST /ui/folders", route(token, liveFolders{o.Repo}.list))
 	mux.Handle("POST /ui/doc/outline", route(token, docs.outline))
 

@@ -1,6 +1,6 @@
 // The Documents view: the list, new documents, and the state of the open one.
-import { ask, get, post } from "./api.js";
-import { at, focusOn, h, list, more, row, rowsMax, setText } from "./dom.js";
+import { ask, Failure, get, post } from "./api.js";
+import { at, focusOn, h, more, noteRow, patch, row, rowsMax, setText } from "./dom.js";
 import { clearErrors, copy, errorOf, onSubmit, run } from "./feedback.js";
 import { count, short } from "./format.js";
 import { atLeast, drawMembers } from "./members.js";
@@ -46,7 +46,7 @@ async function drawDocument(d) {
   const role = self && !d.removed_by ? self.role : "none";
   setText(at("doc-title"), titleOf(d));
   setText(at("doc-state"), stateOf(d, self, outline.locked));
-  drawMembers({ id: d.id, title: titleOf(d), private: Boolean(d.private), self: outline.author, role }, members);
+  drawMembers({ id: d.id, title: titleOf(d), private: Boolean(d.private), self: outline.author, role, removed: Boolean(d.removed_by) }, members);
   await drawTexts({ ...outline, id: d.id, writable: atLeast(role, "write") });
   shown = d;
   at("doc").hidden = false;
@@ -60,8 +60,8 @@ const refresh = poll("docs", 1, async () => {
   const d = items.find(isWanted) ?? (wanted && (await get("doc/ls", { match: wanted })).items.find(isWanted)) ?? items[0];
   wanted = d?.id;
   at("doc-filter").hidden = !match && items.length < searchFrom;
-  at("doc-filter").placeholder = cut ? `First ${rowsMax} shown; find by name` : "Find by name";
-  list("docs", items, docRow, match ? "No match." : "No documents yet.");
+  patch(at("docs"), [...items.map(docRow), !items.length && noteRow(match ? "No match." : "No documents yet."),
+    cut && noteRow(`Only the first ${rowsMax} are shown. Find the others by name.`)]);
   if (d) await drawDocument(d);
   else at("doc").hidden = true;
 });
@@ -86,6 +86,7 @@ function showRecoveryKey(title, key) {
 
 onSubmit("create", async () => {
   const name = at("doc-name").value.trim();
+  if (!name) throw new Failure({ message: "A document needs a name.", hint: "Type one that is not only spaces." });
   const d = await (at("doc-private").checked ? post("doc/create-private", { name }) : post("doc/create", { name, public: true }));
   at("doc-name").value = "";
   at("doc-private").checked = true;

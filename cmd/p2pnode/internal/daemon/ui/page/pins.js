@@ -4,16 +4,23 @@ import { browse, opener } from "./browse.js";
 import { actions, at, list, more, row, setText } from "./dom.js";
 import { button, confirmed, copy } from "./feedback.js";
 import { newestFirst, short, when } from "./format.js";
-import { refreshHealth } from "./node.js";
 import { poll } from "./poll.js";
+import { free } from "./space.js";
 
 let pins = [];
 
 async function unpin(cid, name) {
-  if (!await confirmed(`Unpin ${name}?`, "Its blocks become cache, which the node deletes when it needs space.", "Unpin")) return;
+  if (!await confirmed(`Unpin ${name}?`, "This node deletes its copy, except for what another pin, a ticket or a download needs.", "Unpin")) return;
   await post("pin/rm", { ref: cid });
+  free(cid, "kept");
   await refreshPins();
-  refreshHealth();
+}
+
+// namePin names a new pin. One that has a name keeps it, and that name is returned.
+export async function namePin(cid, name) {
+  const { items: [pin] } = await get("pin/ls", { ref: cid });
+  if (!pin?.name) await post("pin/add", { ref: cid, name });
+  return pin?.name;
 }
 
 function pinRow(p) {
