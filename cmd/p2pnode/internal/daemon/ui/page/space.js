@@ -1,3 +1,4 @@
+// @ts-check
 // Giving back the space of removed content.
 import { ask } from "./api.js";
 import { at } from "./dom.js";

@@ -1,3 +1,4 @@
+// @ts-check
 // The daemon words its errors for the command line. Those that a user of the page meets get the page's words, and a
 // next step that the page has.
 
