@@ -179,10 +179,11 @@ func describe(s *stored.State, old entry) (e entry, err error) {
 	e.Heads, e.End, e.Locked = digestOf(store.IDs(heads)), s.Tip.End, uint64(s.Core.Locked())
 
 	// A removal or a horizon can take back an edit that came after the last look. A reader may have seen that edit, so
-	// they count even if the latest edits are the same again.
+	// they count even if the latest edits are the same again. The length keeps the two lists apart, since a repeat
+	// moves an edit from one to the other.
 	void := slices.SortedFunc(slices.Values(inspect.Void(s.Core)), commit.ID.Compare)
 	horizon, _ := s.Core.Horizon()
-	e.Edits = digestOf(slices.Concat(latest, void, []commit.ID{horizon}), e.Locked, uint64(roster.Revocations(s.Core)))
+	e.Edits = digestOf(slices.Concat(latest, void, []commit.ID{horizon}), uint64(len(latest)), e.Locked, uint64(roster.Revocations(s.Core)))
 
 	value, _ := s.Core.Get(docitem.TypeKey)
 	e.Type = docitem.TypeName(value)
