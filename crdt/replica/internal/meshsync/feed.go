@@ -114,9 +114,10 @@ func (d *Doc) notifyRemoved(a commit.Author) {
 }
 
 // KeepAlive sends a connected member news of no document until ctx ends. A member that fills a slow line with our pulls
-// gets no timely answer to its probes, and would close the connection as dead if it heard nothing else.
+// gets no timely answer to its probes, and would close the connection as dead if it heard nothing else. The first goes at
+// once, since ordinary sync may have filled that line for seconds.
 func (m *Mesh) KeepAlive(ctx context.Context, member commit.Author) {
-	for backoff.Sleep(ctx, silence.QuietTime) {
+	for isDue := true; isDue; isDue = backoff.Sleep(ctx, silence.QuietTime) {
 		m.offer(member, new(wire.News).Frame())
 	}
 }
