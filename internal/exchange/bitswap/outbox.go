@@ -103,6 +103,7 @@ func (m *Machine) appendChange(entries []Entry, r *remote, e *entry) []Entry {
 		return entries
 	}
 
+	e.isRepeated = e.isRepeated || e.isListed
 	e.isDue, e.isListed = false, true
 	r.wantlist.setUnanswered(e, e.unanswered+1)
 	m.stats.WantsOut++

@@ -42,6 +42,7 @@ type entry struct {
 	isDue      bool // it is to be sent, for the first time or again
 	isChanged  bool // it is in wantlist.changed
 	isListed   bool // the peer may keep it
+	isRepeated bool // it was sent while the peer kept it, so that an answer more than was asked for may come
 	unanswered int  // times that it was sent and not answered
 }
 
@@ -110,7 +111,7 @@ func (r *remote) remove(e *entry) {
 
 // noteUnanswered remembers an entry whose block may still come, and must then not count as junk.
 func (m *Machine) noteUnanswered(e *entry) {
-	if e.isListed {
+	if e.isListed || e.isRepeated {
 		m.unanswered.add(m.Now, e.cid)
 	}
 }

@@ -222,3 +222,19 @@ func TestWantsWaitForRoomInAWantlist(t *testing.T) {
 		t.Errorf("%d of %d blocks have come, with up to %d entries at a time", len(g.n.Store), len(blocks), most)
 	}
 }
+
+// A peer keeps an entry for a block that it lacks, and answers again when it gets the block. If that answer crosses a
+// repetition of the entry, the block comes twice.
+func TestABlockThatAnswersAKeptEntryAndItsRepetitionIsNoJunk(t *testing.T) {
+	g := newGuest(t, 1)
+	b := g.Block(100)
+	g.step(bitswap.Ask{Peer: "g", Cid: b.Cid()})
+	g.lacks(b)
+	g.step(fetch.Want{Session: 1, Cids: []cid.Cid{b.Cid()}})
+
+	answer := bitswap.Received{Peer: "g", Blocks: []block.Block{b}}
+	g.step(answer, bitswap.EndAsk{Peer: "g", Cid: b.Cid()}, answer)
+	if s := g.n.Bitswap.Stats(); s.WantsOut != 2 || s.JunkBytes != 0 || s.DupBlocks != 1 {
+		t.Errorf("%d wants, %d bytes of junk and %d duplicates, want 2, 0 and 1", s.WantsOut, s.JunkBytes, s.DupBlocks)
+	}
+}
