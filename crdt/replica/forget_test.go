@@ -20,7 +20,7 @@ import (
 // left counts the keys of a store.
 func left(t *testing.T, store ds.Batching) (n int) {
 	t.Helper()
-	for _, err := range ds.QueryIter(t.Context(), store, query.Query{KeysOnly: true}) {
+	for _, err := range ds.QueryIter(context.Background(), store, query.Query{KeysOnly: true}) {
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -63,7 +63,7 @@ func (p *person) expectKept(n int) []replica.KeptDoc {
 
 func storedEntries(t *testing.T, store ds.Batching) []query.Entry {
 	t.Helper()
-	results, err := store.Query(t.Context(), query.Query{})
+	results, err := store.Query(context.Background(), query.Query{})
 	if err != nil {
 		t.Fatal(err)
 	}

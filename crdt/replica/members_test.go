@@ -41,7 +41,7 @@ func hasRoles(t *testing.T, d *replica.Doc, want ...commit.Role) {
 	t.Helper()
 	var got []commit.Role
 	for i := range want {
-		got = append(got, must.Get(d.Role(t.Context(), authorOf(byte(i+1)))))
+		got = append(got, must.Get(d.Role(context.Background(), authorOf(byte(i+1)))))
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("roles are %v, want %v", got, want)

@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"reflect"
@@ -20,7 +21,7 @@ var largeRestoreFlag = flag.Bool("restore.large", false, "restore a history that
 
 func restored(t *testing.T, to *replica.Replica, from *replica.Doc, o replica.RestoreOptions) *replica.Doc {
 	t.Helper()
-	d, err := to.Restore(t.Context(), from, o)
+	d, err := to.Restore(context.Background(), from, o)
 	if err != nil {
 		t.Fatal(err)
 	}

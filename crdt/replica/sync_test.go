@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -47,7 +48,7 @@ func (p *person) copyOf(d *replica.Doc) *replica.Doc {
 
 func amendWith(t *testing.T, d *replica.Doc, a crdt.Amendment) {
 	t.Helper()
-	if _, err := d.Amend(t.Context(), a); err != nil {
+	if _, err := d.Amend(context.Background(), a); err != nil {
 		t.Fatal(err)
 	}
 }
