@@ -198,6 +198,9 @@ func (s *Scheduler) takeBack(r *Request) {
 	if r.InSlices {
 		s.dropEmptyTail(u.download, r.Leaf)
 	}
+	if r.Leaf != ByCID && !u.has.Has(r.Leaf) { // an early request may have been the leaf's only offer
+		u.download.dag.shortage.stale = true
+	}
 
 	if hasHeir && w.isFree() {
 		s.ask(next)
