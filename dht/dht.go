@@ -83,11 +83,12 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
+	"github.com/p2pnode/p2pnode/internal/base/notify"
 	"github.com/p2pnode/p2pnode/internal/net/fault"
 )
 
-// ErrNoPeers means that a lookup had no peer to ask: the routing table is empty, or the DHT is
-// not running.
+// ErrNoPeers means that a lookup had no peer to ask: the routing table is empty, or the DHT has
+// stopped.
 var ErrNoPeers = errors.New("no DHT peers")
 
 // errRunTwice is returned by a second, concurrent Run.
@@ -131,7 +132,7 @@ type Options struct {
 	snapshotInterval  time.Duration // between saves of a changed routing table; zero means 30 s
 }
 
-// DHT is a node's membership in one network. Lookups need Run; the journal works without it.
+// DHT is a node's membership in one network. Lookups wait for Run; the journal works without it.
 type DHT struct {
 	host      host.Host
 	pacer     *pacer
@@ -165,6 +166,7 @@ type DHT struct {
 	joinErr         atomic.Pointer[error] // of the last dial to join, nil if it succeeded
 	fullAnswers     atomic.Bool           // the network has more servers than an answer names, so some can be hidden
 	running         atomic.Bool
+	started         notify.Latch // the first Run has opened the gates, or has failed to
 	counts          counts
 }
 
@@ -244,6 +246,7 @@ func (d *DHT) Run(ctx context.Context) error {
 		return errRunTwice
 	}
 	defer d.running.Store(false)
+	defer d.started.Set()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var tasks errgroup.Group
@@ -255,6 +258,7 @@ func (d *DHT) Run(ctx context.Context) error {
 		}
 		tasks.Go(func() error { return d.serve(ctx, c) })
 	}
+	d.started.Set()
 	if err := d.copyJournalToLAN(ctx); err != nil && ctx.Err() == nil {
 		d.log.Warn("provide on the LAN", "error", err)
 	}

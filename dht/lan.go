@@ -66,10 +66,11 @@ func (d *DHT) primary() *DHT {
 // searched returns the DHTs that a lookup should ask, the public one first. A node that is joining
 // does not know yet which of them its peers belong to, and waits for the first.
 func (d *DHT) searched(ctx context.Context) []*DHT {
+	// If ctx ends during a wait, the lookup reports it.
+	notify.Wait(ctx, d.started.Done())
 	if d.lan == nil {
 		return d.all()
 	}
-	// If ctx ends, the lookup reports it.
 	_ = poll(ctx, func() bool { return !d.joining() || d.tableSize()+d.lan.tableSize() > 0 })
 	if d.lan.tableSize() > 0 && (d.tableSize() > 0 || d.joining()) {
 		return d.all()

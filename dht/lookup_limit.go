@@ -1,6 +1,7 @@
 package dht
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -44,7 +45,7 @@ func (g *gate) enter(ctx context.Context) (context.Context, *core, func(), error
 	defer g.mu.Unlock()
 	if g.core == nil {
 		<-g.slots
-		return nil, nil, nil, fmt.Errorf("%w: the DHT is not running", ErrNoPeers)
+		return nil, nil, nil, cmp.Or(ctx.Err(), fmt.Errorf("%w: the DHT has stopped", ErrNoPeers))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	id := g.next

@@ -5,16 +5,19 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/ipfs/boxo/ipns"
 	"github.com/ipfs/boxo/path"
+	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/p2pnode/p2pnode/dht"
 	"github.com/p2pnode/p2pnode/internal/testbed"
+	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
 func TestProviderIsFoundThroughThirdParties(t *testing.T) {
@@ -191,5 +194,27 @@ func TestFindPeer(t *testing.T) {
 	defer stranger.Close()
 	if _, err := nodes[5].FindPeer(ctx, stranger.ID()); !errors.Is(err, dht.ErrNotFound) {
 		t.Errorf("find a stranger: %v", err)
+	}
+}
+
+func TestLookupWaitsForRun(t *testing.T) {
+	nodes := swarm(t, 2, dht.Options{})
+	h := must.Get(libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0")))
+	defer h.Close()
+	d := must.Get(dht.New(h, dht.Options{Network: nodes[0].Stats().Network, Bootstrap: []peer.AddrInfo{nodes[0].info()}}))
+
+	brief, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	if _, err := d.FindPeer(brief, nodes[1].host.ID()); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("before Run, the lookup has ended with %v", err)
+	}
+
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { _ = d.Run(ctx) })
+	if _, err := d.FindPeer(ctx, nodes[1].host.ID()); err != nil {
+		t.Error(err)
 	}
 }
