@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -135,4 +136,42 @@ func (x *Exchange) Charge(size int, done <-chan struct{}) {
 		x.down.pass(min(size, paceSize), done, func() {})
 		x.up.pass(min(size, paceSize), done, func() {})
 	}
+}
+
+// Limit returns a stream of another protocol whose bytes share the limits with blocks, unless its connection c is near.
+// A call may outlast its deadline while it waits for its turn, but not done.
+func (x *Exchange) Limit(stream io.ReadWriter, c network.Conn, done <-chan struct{}) io.ReadWriter {
+	return limitedStream{x, stream, c, done}
+}
+
+type limitedStream struct {
+	x      *Exchange
+	stream io.ReadWriter
+	conn   network.Conn
+	done   <-chan struct{}
+}
+
+func (s limitedStream) isUnder(limit *pacer) bool { return limit.get() > 0 && !s.x.isNear(s.conn) }
+
+func (s limitedStream) Read(p []byte) (int, error) {
+	if !s.isUnder(s.x.down) {
+		return s.stream.Read(p)
+	}
+	n, err := s.stream.Read(p[:min(len(p), paceSize)])
+	s.x.down.pass(n, s.done, func() {})
+	return n, err
+}
+
+func (s limitedStream) Write(p []byte) (written int, _ error) {
+	for len(p) > 0 && s.isUnder(s.x.up) {
+		piece := p[:min(len(p), paceSize)]
+		s.x.up.pass(len(piece), s.done, func() {})
+		n, err := s.stream.Write(piece)
+		written, p = written+n, p[n:]
+		if err != nil || len(p) == 0 {
+			return written, err
+		}
+	}
+	n, err := s.stream.Write(p)
+	return written + n, err
 }

@@ -23,6 +23,7 @@ func (n *Node) Close() error {
 		n.closeErr = flushErr
 		n.life.Close(ErrClosed)
 		if n.stop != nil {
+			n.services.Close(ErrClosed)
 			n.stopDocs() // while the network and the state are still open
 			n.stop()
 			if err := n.running.Wait(); err != nil && !errors.Is(err, context.Canceled) {

@@ -33,6 +33,7 @@
 //   - Edit CRDT documents: [Node.Docs], [Node.ShareDoc], [Node.JoinDoc], [Node.RecoverDoc]. Link devices: [Node.Link],
 //     [Node.JoinLink]. Attach files: [Node.Attach], [Node.OpenAttachment], [Node.Attachments], [Node.FetchAttachments],
 //     [Node.SetFetchAttachments], [Node.ConfirmAttachments].
+//   - Run a protocol of your own: [Node.Listen], [Node.Dial], [Node.Advertise], [Node.Find]; [Node.Host].
 //   - Send messages on topics: [Node.Subscribe], [Node.PublishMessage], [Node.Topics], [Node.TopicPeers],
 //     [Node.Gossip].
 //   - Reach peers: [Node.Connect], [Node.Disconnect], [Node.ID], [Node.Addrs], [Node.Peers], [Node.Identify]. Stay

@@ -62,9 +62,9 @@ func (n *Node) publicLinks(b block.Block) []cid.Cid {
 	return cids
 }
 
-// isMeetingKey reports whether c is the key of a topic, of the relay or of a ticket. In doubt it counts as content.
+// isMeetingKey reports whether c is the key of a topic, a service, the relay or a ticket. In doubt it counts as content.
 func (n *Node) isMeetingKey(ctx context.Context, c cid.Cid) bool {
-	if n.isRelayKey(c) || n.holders.IsKey(c) {
+	if n.isRelayKey(c) || n.services.Advertises(c) || n.holders.IsKey(c) {
 		return true
 	}
 	topic, _ := n.gossip.Advertises(ctx, c)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/ipfs/go-cid"
@@ -20,6 +21,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/net/liveness"
 	"github.com/p2pnode/p2pnode/internal/net/maddr"
 	"github.com/p2pnode/p2pnode/internal/net/redial"
+	"github.com/p2pnode/p2pnode/internal/net/service"
 	"github.com/p2pnode/p2pnode/node/internal/access/neighbours"
 	"github.com/p2pnode/p2pnode/node/internal/host/internet"
 	"github.com/p2pnode/p2pnode/node/internal/host/multipath"
@@ -57,6 +59,7 @@ type networking struct {
 	neighbours   *neighbours.Screen // nil in a network with a name or a key
 	dht          *dht.DHT
 	delegated    *delegated.Client // nil without routers and HTTP retrieval
+	services     *service.Mux
 	gossip       *gossip.Gossip
 	pubsub       *pubsub.Hub
 	publicSide
@@ -116,12 +119,24 @@ func (n *Node) openHost(key crypto.PrivKey, o Options) error {
 	return nil
 }
 
+// checkIdentity refuses a host with another key than the repo's, to which its documents, names and tickets belong.
+func (n *Node) checkIdentity() error {
+	if n.folder == nil || n.host.ID() == n.id {
+		return nil
+	}
+	return fmt.Errorf("open repo %s of peer %s as peer %s: the host needs the repo's key; call Node.Host instead of passing a host or "+
+		"an identity, or save your key as %s with crypto.MarshalPrivateKey", n.dir, n.id, n.host.ID(), filepath.Join(n.dir, "key"))
+}
+
 // openNetwork makes the protocols; nothing runs yet.
 func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) error {
 	if err := n.openHost(key, o); err != nil {
 		return err
 	}
-	n.paths = nat.NewPaths(n.host.Network(), exchange.Protocols()...)
+	if err := n.checkIdentity(); err != nil {
+		return err
+	}
+	n.paths = nat.NewPaths(n.host.Network(), nat.Streams{Bulk: exchange.Protocols(), Lasting: service.Protocol})
 	n.id = n.host.ID()
 
 	// Naming a peer exempts it from bans for faults. That goes for the node itself and its bootstrap peers.
@@ -171,7 +186,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 		return fmt.Errorf("open exchange: %w", err)
 	}
 
-	// An injected host may have its own identity. Documents must be signed with the key that peers know.
+	// Without a repo, the host may have its own identity. Documents must be signed with the key that peers know.
 	if own := n.host.Peerstore().PrivKey(n.id); own != nil {
 		key = own
 	}
@@ -183,6 +198,7 @@ func (n *Node) openNetwork(ctx context.Context, key crypto.PrivKey, o Options) e
 	if err := n.openExchange(ctx, o); err != nil {
 		return err
 	}
+	n.openServices()
 	if err := n.openPeering(o.Peering); err != nil {
 		return err
 	}

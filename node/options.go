@@ -66,7 +66,7 @@ type Options struct {
 	NoMDNS bool
 
 	// NoProvide publishes no provider records for content, and makes Provide fail. Peers that know a CID and this node
-	// can still fetch it, and tickets, topics and documents work as usual.
+	// can still fetch it, and tickets, topics, services and documents work as usual.
 	NoProvide bool
 
 	// NoNATTraversal disables relay reservations and hole punching, so only peers that can dial the node directly
@@ -124,8 +124,8 @@ type Options struct {
 	// the node to TCP and WebSocket, because QUIC cannot carry it.
 	PSK []byte
 
-	// Limits cap the bandwidth of blocks to and from peers outside the local network, including relayed traffic. The
-	// zero value is unlimited. SetLimits changes them.
+	// Limits cap the bandwidth of blocks and of [Node.Dial]'s connections to and from peers outside the local network,
+	// including relayed traffic. The zero value is unlimited. SetLimits changes them.
 	Limits Limits
 	// LimitLAN applies Limits to peers on this machine and in the local network too. A container's NAT can make remote
 	// peers look like those.
@@ -149,11 +149,12 @@ type Options struct {
 	ProviderSubnets []netip.Prefix
 
 	// Host replaces the host that Open would create; Close leaves it open. Listen, PSK and Libp2p are then ignored,
-	// and NoAnnounce and AddrFilters are an error.
+	// and NoAnnounce and AddrFilters are an error. With a Repo, the host must have the repo's key. For a protocol of
+	// your own, [Node.Listen] or [Node.Host] is simpler.
 	Host host.Host
 
 	// Libp2p holds extra options for the host that Open creates. An identity, connection manager or resource manager
-	// replaces the default.
+	// replaces the default. With a Repo, an identity must be the repo's key.
 	Libp2p []libp2p.Option
 
 	// Store replaces the repo's block store; Close leaves it open.

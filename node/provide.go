@@ -121,14 +121,14 @@ func (n *Node) pruneProvided(ctx context.Context, cids []cid.Cid) {
 	}
 }
 
-// has reports whether c is a stored public block, or a key by which peers find this node: that of a topic, of
-// the relay or of a ticket. It protects nothing from collection.
+// has reports whether c is a stored public block, or a key by which peers find this node: that of a topic, a
+// service, the relay or a ticket. It protects nothing from collection.
 func (n *Node) has(ctx context.Context, c cid.Cid) (bool, error) {
 	_, err := n.files.Known().Size(ctx, c)
 	if !errors.Is(err, block.ErrNotFound) {
 		return err == nil && !n.noProvide && !n.access.For(access.Announcement).Hides(ctx, c) && !n.denylists.Denies(c), err
 	}
-	if n.isRelayKey(c) {
+	if n.isRelayKey(c) || n.services.Advertises(c) {
 		return true, nil
 	}
 	if ticketed, err := n.holders.Advertises(ctx, c); ticketed || err != nil {

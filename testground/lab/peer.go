@@ -45,8 +45,11 @@ func (p *Peer) Running() bool { return p.sim.Runs() }
 // Node returns the running node, or nil. Each start makes a new one. Pass it to app.On for documents.
 func (p *Peer) Node() *node.Node { return p.sim.Node() }
 
-// Host returns the running host of [Network.StartHosts], or nil. Each start makes a new one.
+// Host returns the running host, which may be a node's, or nil. Each start makes a new one.
 func (p *Peer) Host() host.Host {
+	if n := p.Node(); n != nil {
+		return n.Host()
+	}
 	g, _ := p.sim.Guest().(guest)
 	return g.host
 }

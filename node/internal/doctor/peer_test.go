@@ -36,7 +36,7 @@ func TestLimitedConnectionIsAProblem(t *testing.T) {
 	if _, err := client.Reserve(t.Context(), other, *host.InfoFromHost(carrier)); err != nil {
 		t.Fatal(err)
 	}
-	d := Doctor{Network: Network{Host: h, Paths: nat.NewPaths(h.Network())}}
+	d := Doctor{Network: Network{Host: h, Paths: nat.NewPaths(h.Network(), nat.Streams{})}}
 	circuit := ma.StringCast(fmt.Sprintf("%s/p2p/%s/p2p-circuit", carrier.Addrs()[0], carrier.ID()))
 	if err := h.Connect(t.Context(), peer.AddrInfo{ID: other.ID(), Addrs: []ma.Multiaddr{circuit}}); err != nil {
 		t.Fatal(err)

@@ -52,7 +52,7 @@ func TestProofComesBeforeTheCID(t *testing.T) {
 		{fakeTickets{err: ticket.ErrWithdrawn}, 0, "has withdrawn"},
 	} {
 		asker := new(countingAsker)
-		d := Doctor{Tickets: c.tickets, Network: Network{Host: h, Paths: nat.NewPaths(h.Network()), Exchange: asker}}
+		d := Doctor{Tickets: c.tickets, Network: Network{Host: h, Paths: nat.NewPaths(h.Network(), nat.Streams{}), Exchange: asker}}
 		got := d.askHolder(t.Context(), peer.AddrInfo{ID: other.ID()}, root, root)
 		if f := verdict(search{}, []holder{got}); asker.asked != c.asked || !strings.Contains(f.Found, c.verdict) {
 			t.Errorf("asked %d times, and says %q; want %d and %q", asker.asked, f.Found, c.asked, c.verdict)

@@ -58,16 +58,24 @@ func (h inside) SetStreamHandlerMatch(id protocol.ID, match func(protocol.ID) bo
 
 func (h inside) guard(handle network.StreamHandler) network.StreamHandler {
 	return func(s network.Stream) {
-		p := s.Conn().RemotePeer()
-		if ids, ok := h.Host.(interface{ IDService() identify.IDService }); ok && h.border.Outsider(p) {
-			<-ids.IDService().IdentifyWait(s.Conn()) // a member's first stream may be faster; identify has a time limit
-		}
-		if h.border.Outsider(p) {
+		if h.border.IsOutside(s.Conn()) {
 			_ = s.Reset()
 			return
 		}
 		handle(s)
 	}
+}
+
+// IsOutside is Outsider for the peer of a connection, once that is identified. A member's first stream may be faster than
+// identify, which has a time limit.
+func (b *Border) IsOutside(c network.Conn) bool {
+	if !b.Outsider(c.RemotePeer()) {
+		return false
+	}
+	if ids, ok := b.host.(interface{ IDService() identify.IDService }); ok {
+		<-ids.IDService().IdentifyWait(c)
+	}
+	return b.Outsider(c.RemotePeer())
 }
 
 // outside is the host of the public side. A peer that it dials becomes an outsider.

@@ -32,20 +32,27 @@ const (
 	drainTime = time.Second
 )
 
+// Streams names the protocols whose streams get another grace period than graceTime.
+type Streams struct {
+	// Bulk streams get none: they resume by themselves, and would load the relay meanwhile.
+	Bulk []protocol.ID
+	// Lasting streams keep their connection open, since they cannot resume.
+	Lasting protocol.ID
+}
+
 // Paths tracks how each peer is reached, and closes a relayed connection once a direct one exists.
 type Paths struct {
-	net  network.Network
-	bulk []protocol.ID
+	net     network.Network
+	streams Streams
 
 	mu      sync.Mutex
 	punched map[peer.ID]struct{}      // of those that are connected
 	leaving map[network.Conn]struct{} // relayed connections in their grace period
 }
 
-// NewPaths returns the paths of a network. Streams of the bulk protocols get no grace period: they resume by
-// themselves, and would load the relay meanwhile.
-func NewPaths(n network.Network, bulk ...protocol.ID) *Paths {
-	return &Paths{net: n, bulk: bulk, punched: make(map[peer.ID]struct{}), leaving: make(map[network.Conn]struct{})}
+// NewPaths returns the paths of a network.
+func NewPaths(n network.Network, streams Streams) *Paths {
+	return &Paths{net: n, streams: streams, punched: make(map[peer.ID]struct{}), leaving: make(map[network.Conn]struct{})}
 }
 
 // Of says how the peer of a connection is reached by it.
@@ -119,8 +126,11 @@ func (p *Paths) replacedBy(c network.Conn) (replaced []network.Conn) {
 func (p *Paths) leave(ctx context.Context, c network.Conn) {
 	for end, busy := time.Now().Add(graceTime), true; busy && time.Now().Before(end) && p.hasDirect(c.RemotePeer()); {
 		for _, s := range c.GetStreams() {
-			if slices.Contains(p.bulk, s.Protocol()) {
+			if slices.Contains(p.streams.Bulk, s.Protocol()) {
 				_ = s.Reset() // the peer may have done so
+			}
+			if s.Protocol() != "" && s.Protocol() == p.streams.Lasting {
+				end = time.Now().Add(graceTime)
 			}
 		}
 		busy = len(c.GetStreams()) > 0

@@ -11,6 +11,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/exchange"
 	"github.com/p2pnode/p2pnode/internal/base/openfiles"
+	"github.com/p2pnode/p2pnode/internal/net/service"
 	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
 )
 
@@ -19,7 +20,7 @@ import (
 // peer wait instead.
 const (
 	peerStreams = 1024 // inbound streams of a peer
-	nodeStreams = 4096 // inbound streams of all peers, also for each protocol of the exchange
+	nodeStreams = 4096 // inbound streams of all peers, also for each protocol of the exchange, and for services
 	// A yamux stream reserves its window from the start, and yamux ends the whole connection if it cannot. So the
 	// memory must suffice for the stream limit plus the backlog, whose streams are not counted yet.
 	streamWindow  = 256 << 10 // bytes
@@ -78,7 +79,7 @@ func limitsFor(extra, descriptors int) rcmgr.ConcreteLimitConfig {
 	all, each := limits.ProtocolBaseLimit, limits.ProtocolPeerBaseLimit
 	raise(&all, nodeStreams, nodeMemory)
 	raise(&each, peerStreams, messageMemory)
-	for _, id := range exchange.Protocols() {
+	for _, id := range append(exchange.Protocols(), service.Protocol) {
 		limits.AddProtocolLimit(id, all, limits.ProtocolLimitIncrease)
 		limits.AddProtocolPeerLimit(id, each, limits.ProtocolPeerLimitIncrease)
 	}
