@@ -31,6 +31,8 @@ func workspaceMethods() []method {
 		{"replica.Doc.Deleted", onPrivate, nil},
 		{"replica.Doc.Peers", onPrivate, nil},
 		{"replica.Replica.Peers", 0, nil},
+		{"replica.Workspace.Admit", 0, func(f *fixture) []any { return []any{f.n.ID()} }},
+		{"replica.Workspace.Connect", mayFail, func(f *fixture) []any { return []any{f.peer.ID()} }},
 		{"replica.Workspace.CatchUp", 0, nil},
 		{"replica.Workspace.Peers", 0, nil},
 		{"replica.Workspace.Changes", varies | waits, with("")},

@@ -144,6 +144,7 @@ func (r *Replica) setOffline(cause netswitch.Cause, holds bool) {
 		return
 	}
 	r.mesh.Restart()
+	r.set.NoteChanged()
 	if f := r.onOnline.Load(); f != nil && *f != nil {
 		(*f)()
 	}

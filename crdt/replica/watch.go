@@ -26,7 +26,7 @@ func (d *Doc) Watch(ctx context.Context) iter.Seq2[Delta, error] {
 }
 
 // Changed returns a channel that is closed when a document is added or forgotten, the members of a private one change,
-// this device learns of its removal, or the replica closes. Take it before reading that state.
+// this device learns of its removal, or the replica goes offline or online or closes. Take it before reading that state.
 func (r *Replica) Changed() <-chan struct{} {
 	return r.set.Changed()
 }
