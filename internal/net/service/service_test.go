@@ -238,3 +238,33 @@ func TestStrangersBytesGetARefusal(t *testing.T) {
 		p.connect(t)
 	})
 }
+
+// QUIC stops opening streams if ended ones stay counted.
+func TestEndedConnsFreeTheirStreams(t *testing.T) {
+	overEachTransport(t, func(t *testing.T, p pair) {
+		for i := range 600 {
+			a, b := p.connect(t)
+			must.Get(a.Write([]byte("unread")))
+			if i%2 == 0 {
+				a, b = b, a
+			}
+			a.Close()
+			b.Close()
+		}
+	})
+}
+
+func TestSilentClientHoldsUpNobody(t *testing.T) {
+	overEachTransport(t, func(t *testing.T, p pair) {
+		must.Succeed(t, p.client.host.Connect(t.Context(), *host.InfoFromHost(p.server.host)))
+		silent := must.Get(p.client.host.NewStream(t.Context(), p.server.host.ID(), service.Protocol))
+		must.Get(silent.Write([]byte{1}))
+		p.connect(t)
+
+		accepted := make(chan error)
+		go func() { accepted <- errOf(p.listener.Accept()) }()
+		p.server.Close(errClosed)
+		failsWith(t, "accept", <-accepted, net.ErrClosed)
+		failsWith(t, "close the listener too", p.listener.Close(), errClosed)
+	})
+}

@@ -118,3 +118,26 @@ func TestDocumentSurvivesPunch(t *testing.T) {
 		must.Succeed(p, d.Wait(ctx, p.write(sender, 1)))
 	})
 }
+
+func TestConnSurvivesPunch(t *testing.T) {
+	test := func(p pair, server, client *node.Node, connect func()) {
+		l := must.Get(server.Listen("clock"))
+		connect()
+		dialled := must.Get(client.Dial(p.Context(), server.ID().String(), "clock"))
+		defer dialled.Close()
+		accepted := must.Get(l.Accept())
+		defer accepted.Close()
+
+		for range 30 {
+			time.Sleep(time.Second)
+			must.Get(accepted.Write([]byte{1}))
+			must.Get(dialled.Read(make([]byte, 1)))
+		}
+	}
+	atEveryMoment(t, test)
+	t.Run("after the dial", func(t *testing.T) {
+		relayed(t, []relay.Option{relay.WithInfiniteLimits()}, func(p pair, server, client *node.Node, punchAfter func(time.Duration)) {
+			test(p, server, client, func() { punchAfter(10 * time.Second) })
+		})
+	})
+}

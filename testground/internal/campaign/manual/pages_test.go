@@ -138,3 +138,15 @@ func anchors(page string) []string {
 	}
 	return headings
 }
+
+func TestServicesGuideShowsTheExample(t *testing.T) {
+	example := read(t, "testground/lab/examples/jobs/service.go")
+	if lines := strings.Count(example, "\n"); lines > 40 {
+		t.Errorf("the service has %d lines", lines)
+	}
+	for _, block := range blocks(read(t, "docs/guides/services.md"), "go") {
+		if !strings.Contains(example, block) {
+			t.Errorf("the example lacks:\n%s", block)
+		}
+	}
+}
