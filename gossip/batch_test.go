@@ -84,7 +84,6 @@ func TestBurstArrivesWhole(t *testing.T) {
 	groupOf(t, 3, func(t *testing.T, all []*Gossip) {
 		var members []subscriber
 		for i, g := range all {
-			g.o.Buffer = burst
 			members = append(members, ownSubscriber(g))
 			if i > 0 {
 				dial(t, g.host, all[i-1].host)

@@ -1,8 +1,9 @@
 // Package gossip is publish/subscribe for small signed messages. They usually reach a topic's members within a
 // second, though no member knows all the others.
 //
-// Call [New] and [Gossip.Run], [Gossip.Join] a topic, then [Topic.Publish] and [Topic.Subscribe]. Members find each
-// other among remembered peers and through a [Finder].
+// Take a node's Gossip, or call [New] and [Gossip.Run]. [Gossip.Join] a topic, then [Topic.Publish], and range over
+// [Topic.Messages] and [Topic.PeerEvents]. [Gossip.JoinPlain] joins a topic that is shared with Kubo instead. Members
+// find each other among remembered peers and through a [Finder].
 //
 // Delivery is best effort: a message may be lost, reordered or, after a while, repeated. Use gossip to announce
 // data, and fetch the data by other means.
@@ -18,8 +19,8 @@
 //
 // # Reading the code
 //
-// Read topic.go first, which follows a message from Publish through validation. gossip.go configures and starts
-// pubsub, to which the package adds three things:
+// Read topic.go first. A message then passes publish.go, validate.go and subscription.go. gossip.go configures and
+// starts pubsub, to which the package adds three things:
 //
 //   - Recipient selection saves bytes. An author floods as far as its uplink allows (flood.go), and announcements go to the
 //     members that need them (announce.go) or are near (shortcut.go).
@@ -65,13 +66,13 @@ const (
 	TopicsMax = 256
 	// TopicSizeMax is the longest topic name in bytes.
 	TopicSizeMax = 128
+	// BufferSize is how many bytes of messages wait for a slow subscriber: four of the largest, or thousands of small ones.
+	BufferSize = 4 << 20
 
 	networkSizeMax = 64 // bytes of a network's name
 	// envelopeSizeMax is a message's overhead besides its data: author, sequence number, topic, signature and, for
 	// RSA authors, their key.
 	envelopeSizeMax = 4 << 10
-	// bufferDefault is how many messages wait for a slow reader.
-	bufferDefault = 64
 	// queueMax is how many RPCs wait for one peer, and how many messages for the check of their signatures. pubsub
 	// drops further ones. Its default of 32 loses part of a burst of 100 messages.
 	queueMax = 128
@@ -100,9 +101,6 @@ type Options struct {
 	// Protocol replaces gossipsub's protocol IDs, so that two isolated Gossips can share a host. ""
 	// means the standard ones.
 	Protocol protocol.ID
-	// Buffer is how many messages each subscription holds for a slow reader
-	// before the newest are dropped. Zero means 64.
-	Buffer int
 	// Score returns an application-specific peer score, about −100 to 100, which is added to the
 	// gossipsub score. Values from −10 to 0 count as 0; at −50 the peer is graylisted. It must not
 	// block or call this package. nil means 0.
@@ -148,7 +146,7 @@ type Gossip struct {
 	// life is held while topics are joined or closed, including the calls into pubsub. That is safe because none of
 	// pubsub's callbacks takes it.
 	life          sync.Mutex
-	topics        map[string]*Topic // by wire name
+	topics        map[string]*topic // by wire name
 	ran           bool
 	spawn         func(func(context.Context)) // starts a goroutine that Run waits for; nil unless running
 	createPubSub  func() (*pubsub.PubSub, error)
@@ -166,9 +164,6 @@ func New(h host.Host, o Options) (*Gossip, error) {
 	o.Network = cmp.Or(o.Network, "p2pnode")
 	if len(o.Network) > networkSizeMax || strings.Contains(o.Network, "/") {
 		return nil, fmt.Errorf("network name %q: use at most %d bytes and no slash", o.Network, networkSizeMax)
-	}
-	if o.Buffer <= 0 {
-		o.Buffer = bufferDefault
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Store == nil {
@@ -191,7 +186,7 @@ func New(h host.Host, o Options) (*Gossip, error) {
 		shutouts:   newShutouts(),
 		started:    make(chan struct{}),
 		ended:      make(chan struct{}),
-		topics:     make(map[string]*Topic),
+		topics:     make(map[string]*topic),
 	}, nil
 }
 
@@ -229,6 +224,9 @@ func (g *Gossip) Run(ctx context.Context) error {
 	g.life.Lock()
 	g.spawn = nil
 	close(g.ended)
+	for _, t := range g.topics {
+		t.stopLinger()
+	}
 	g.life.Unlock()
 	tasks.Wait()
 	g.resetStreams()
@@ -321,6 +319,7 @@ func (g *Gossip) newPubSub(ctx context.Context) (*pubsub.PubSub, error) {
 		pubsub.WithMaxControlMessageSize(frameSizeMax),
 		pubsub.WithPeerOutboundQueueSize(queueMax),
 		pubsub.WithValidateQueueSize(queueMax),
+		pubsub.WithValidateThrottle(TopicsMax*validationsMax), // a slow Validator must not stop other topics
 		pubsub.WithSubscriptionFilter(g.tracer),
 		pubsub.WithAppSpecificRpcInspector(g.inspect),
 		pubsub.WithRawTracer(g.tracer),
@@ -387,7 +386,7 @@ type Stats struct {
 	Delivered   uint64 `json:"delivered"`   // valid new messages, including own ones
 	Duplicate   uint64 `json:"duplicate"`   // messages seen before
 	Rejected    uint64 `json:"rejected"`    // messages with an invalid signature, size or content
-	Undelivered uint64 `json:"undelivered"` // messages dropped because a subscriber was slow
+	Undelivered uint64 `json:"undelivered"` // messages dropped because a subscriber or Validator was slow
 	Unsent      uint64 `json:"unsent"`      // RPCs dropped because a peer was slow, or a topic too busy
 }
 
@@ -399,6 +398,10 @@ func (g *Gossip) Stats() Stats {
 	s := g.tracer.stats()
 	g.life.Lock()
 	defer g.life.Unlock()
-	s.Topics = len(g.topics)
+	for _, t := range g.topics {
+		if t.users > 0 {
+			s.Topics++
+		}
+	}
 	return s
 }

@@ -55,8 +55,8 @@ func seqnoOf(m *pubsub.Message) uint64 {
 	return binary.BigEndian.Uint64(m.Seqno)
 }
 
-// JoinPlain joins the topic that Kubo's pubsub knows by this name, in whatever network, and fails if it is already
-// joined. It is never a topic of Join. Every signed message is accepted.
+// JoinPlain joins the topic that Kubo's pubsub knows by this name, in whatever network. It is never a topic of Join.
+// Every signed message is accepted. Any number of callers may join it, and each closes its own Topic.
 func (g *Gossip) JoinPlain(name string) (*Topic, error) {
 	if !g.usable() {
 		return nil, fmt.Errorf("join topic %q: %w", name, errNoGossip)

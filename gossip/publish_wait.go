@@ -2,29 +2,89 @@ package gossip
 
 import (
 	"context"
+	"sync"
 	"time"
 
-	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// helloTime is how long a new peer may take to send its hello, the first RPC with its subscriptions: a few round
-// trips on a slow link.
-const helloTime = 2 * time.Second
+// A message reaches only the subscribers that are known when it is sent. So the first one waits for a search, and
+// any one waits for the subscriptions of peers that have just connected.
 
-// awaitMember waits until the topic has a known member, for as long as a connected peer's hello may still arrive. A
-// message published earlier would reach no peer.
-func (t *Topic) awaitMember(ctx context.Context, inner *pubsub.Topic, started time.Time) {
-	if len(inner.ListPeers()) > 0 {
+const (
+	// helloTime is how long a new peer may take to send its hello, the first RPC with its subscriptions: a few round
+	// trips on a slow link.
+	helloTime = 2 * time.Second
+	// meetTime is how long after a join a message waits although the search has found no peer. One that has joined
+	// at the same time may still be found by the discoverer's first search, or find this one by its own.
+	meetTime = 5 * time.Second
+)
+
+// needsSearch reports whether a topic without a known peer was joined so recently that the Finder may know some.
+func (t *topic) needsSearch() bool {
+	return t.gossip.o.Finder != nil && time.Since(t.attached) < searchTime && len(t.inner.ListPeers()) == 0
+}
+
+// searchOnce returns a channel that is closed when the search for a first peer has ended, or is not needed.
+func (t *topic) searchOnce() <-chan struct{} {
+	t.gossip.life.Lock()
+	defer t.gossip.life.Unlock()
+	t.beginSearch()
+	return t.searched
+}
+
+// beginSearch starts that search, at most once. gossip.life is held.
+func (t *topic) beginSearch() {
+	g := t.gossip
+	if t.searching || g.spawn == nil {
 		return
 	}
-	ctx, cancel := context.WithDeadline(ctx, t.gossip.helloDeadline(started))
+	t.searching = true
+	g.spawn(func(ctx context.Context) {
+		if t.needsSearch() {
+			t.search(ctx)
+		}
+		g.life.Lock()
+		close(t.searched) // from now on the backlog does not grow
+		g.life.Unlock()
+		t.sendBacklog(ctx)
+	})
+}
+
+// search returns when the topic has a peer, or none is to be expected. It does not wait for the discoverer's schedule.
+func (t *topic) search(ctx context.Context) {
+	ctx, cancel := context.WithDeadline(ctx, t.attached.Add(searchTime))
+	var searching sync.WaitGroup
+	searching.Go(func() {
+		defer cancel()
+		t.gossip.discoverer.findMembers(ctx, t.wire)
+		if len(t.gossip.host.Network().Peers()) > 0 {
+			backoff.Sleep(ctx, max(helloTime, time.Until(t.attached.Add(meetTime)))) // for the dials
+		}
+	})
+	t.awaitPeer(ctx)
+	cancel()
+	searching.Wait()
+}
+
+// awaitHellos waits until the topic has a known peer, for as long as a connected peer's hello may still arrive.
+func (t *topic) awaitHellos(ctx context.Context) {
+	if len(t.inner.ListPeers()) > 0 {
+		return
+	}
+	ctx, cancel := context.WithDeadline(ctx, t.gossip.helloDeadline(t.gossip.pubsubStarted))
 	defer cancel()
+	t.awaitPeer(ctx)
+}
+
+// awaitPeer waits until the topic has a known peer, or ctx ends.
+func (t *topic) awaitPeer(ctx context.Context) {
 	for ctx.Err() == nil {
 		hello := t.gossip.tracer.nextHello()
-		if len(inner.ListPeers()) > 0 {
+		if len(t.inner.ListPeers()) > 0 {
 			return
 		}
 		notify.Wait(ctx, hello)

@@ -105,7 +105,7 @@ func TestForgedAuthorIsRejected(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
-	g, _ := start(t, gossip.Options{Buffer: 1})
+	g, _ := start(t, gossip.Options{})
 	for _, name := range []string{"", string(make([]byte, gossip.TopicSizeMax+1)), "\xff"} {
 		if _, err := g.Join(name, nil); !isTopicError(err) {
 			t.Errorf("join %q: %v", name, err)
@@ -117,7 +117,7 @@ func TestLimits(t *testing.T) {
 	if !errors.As(err, &tooLarge) || tooLarge.Size != gossip.DataSizeMax+1 {
 		t.Errorf("publish too much: %v", err)
 	}
-	for range 10 { // one is in Next's hands, one is buffered
+	for range gossip.BufferSize/gossip.DataSizeMax + 1 {
 		if err := topic.Publish(t.Context(), make([]byte, gossip.DataSizeMax)); err != nil {
 			t.Fatal(err)
 		}

@@ -2,28 +2,54 @@ package gossip
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
-	"sync"
+	"iter"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-// Subscription is a queue of a topic's messages.
-type Subscription struct {
-	topic    *Topic
-	messages chan numbered
-	done     chan struct{} // closed by detach
-	once     sync.Once
-	inner    *pubsub.Subscription // guarded by gossip.life; nil until gossip runs
+// Message is one message of a topic. Each Validator and Subscription gets its own copy of Data.
+type Message struct {
+	From peer.ID // the author and signer
+	Via  peer.ID // the forwarding peer, possibly From
+	Data []byte
+	// Dropped counts the messages before this one that were lost because the subscriber, or the topic's Validator,
+	// was BufferSize behind.
+	Dropped uint64
 }
 
-type numbered struct {
-	Message
-	seqno uint64
+// Subscription is a queue of a topic's messages. One that is not read delays no other.
+type Subscription struct {
+	topic       *Topic
+	unread      buffer
+	unvalidated uint64               // the topic's count at the last delivery; only pubsub's goroutine uses it
+	done        chan struct{}        // closed by detach
+	inner       *pubsub.Subscription // guarded by gossip.life; nil until gossip runs
+}
+
+// Messages subscribes to the topic while the loop runs, and yields its messages, including this peer's own. An error
+// comes last: ErrClosed, ErrStopped or the context's. To be subscribed before the loop begins, use Subscribe.
+func (t *Topic) Messages(ctx context.Context) iter.Seq2[Message, error] {
+	return func(yield func(Message, error) bool) {
+		s, err := t.Subscribe()
+		if err != nil {
+			yield(Message{}, err)
+			return
+		}
+		defer s.Close()
+		for {
+			m, err := s.Next(ctx)
+			if !yield(m, err) || err != nil {
+				return
+			}
+		}
+	}
 }
 
 // Subscribe returns a subscription to all of the topic's future messages.
@@ -40,7 +66,7 @@ func (t *Topic) Subscribe() (*Subscription, error) {
 	case g.stopped():
 		return nil, fmt.Errorf("subscribe to topic %q: %w", t.name, ErrStopped)
 	}
-	s := &Subscription{topic: t, messages: make(chan numbered), done: make(chan struct{})}
+	s := &Subscription{topic: t, unread: buffer{filled: make(chan struct{}, 1)}, unvalidated: t.unvalidated.Load(), done: make(chan struct{})}
 	if g.spawn != nil {
 		if err := s.attach(); err != nil {
 			return nil, fmt.Errorf("subscribe to topic %q: %w", t.name, stopped(err))
@@ -50,31 +76,20 @@ func (t *Topic) Subscribe() (*Subscription, error) {
 	return s, nil
 }
 
-// attach subscribes in pubsub, whose subscription holds the buffer, and hands
-// its messages to Next for as long as gossip runs. gossip.life is held.
-func (s *Subscription) attach() error {
-	g := s.topic.gossip
-	inner, err := s.topic.inner.Subscribe(pubsub.WithBufferSize(g.o.Buffer))
-	if err != nil {
-		return err
-	}
-	s.inner = inner
-	g.spawn(func(ctx context.Context) {
-		for {
-			m, err := inner.Next(ctx)
-			if err != nil {
-				return // cancelled, or gossip has stopped
-			}
-			select {
-			case s.messages <- numbered{Message{From: m.GetFrom(), Via: m.ReceivedFrom, Data: bytes.Clone(m.Data)}, seqnoOf(m)}:
-			case <-s.done:
-				return
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
-	return nil
+// attach subscribes in pubsub. gossip.life is held.
+func (s *Subscription) attach() (err error) {
+	s.inner, err = s.topic.inner.Subscribe(pubsub.WithMessageFilter(s.deliver))
+	return err
+}
+
+// deliver takes each message as pubsub's filter, and passes none: pubsub's own buffer counts messages and not bytes,
+// and does not say for whom it drops one.
+func (s *Subscription) deliver(m *pubsub.Message) (pass bool) {
+	unvalidated := s.topic.unvalidated.Load()
+	message := Message{From: m.GetFrom(), Via: m.ReceivedFrom, Data: m.Data, Dropped: unvalidated - s.unvalidated}
+	s.unvalidated = unvalidated
+	s.topic.gossip.tracer.undelivered.Add(s.unread.put(numbered{message, seqnoOf(m)}))
+	return false
 }
 
 // Next waits for the next message. Its errors are ErrClosed, ErrStopped and the
@@ -89,18 +104,23 @@ func (s *Subscription) NextNumbered(ctx context.Context) (_ Message, seqno uint6
 	if s == nil || s.topic == nil {
 		return Message{}, 0, lifetime.ErrZero
 	}
-	if notify.Closed(s.done) { // Close takes precedence over a waiting message
-		return Message{}, 0, ErrClosed
-	}
-	select {
-	case m := <-s.messages:
-		return m.Message, m.seqno, nil
-	case <-s.done:
-		return Message{}, 0, ErrClosed
-	case <-s.topic.gossip.ended:
-		return Message{}, 0, ErrStopped
-	case <-ctx.Done():
-		return Message{}, 0, ctx.Err()
+	for {
+		if notify.Closed(s.done) { // the end takes precedence over a waiting message
+			return Message{}, 0, ErrClosed
+		}
+		if err := cmp.Or(s.topic.gossip.calls.Err(), ctx.Err()); err != nil {
+			return Message{}, 0, err
+		}
+		select {
+		case <-s.unread.filled:
+			if m, ok := s.unread.take(); ok {
+				m.Data = bytes.Clone(m.Data)
+				return m.Message, m.seqno, nil
+			}
+		case <-s.done:
+		case <-s.topic.gossip.ended:
+		case <-ctx.Done():
+		}
 	}
 }
 
@@ -116,11 +136,12 @@ func (s *Subscription) Close() {
 
 // detach ends the subscription once. gossip.life is held.
 func (s *Subscription) detach() {
-	s.once.Do(func() {
-		close(s.done)
-		delete(s.topic.subs, s)
-		if s.inner != nil {
-			s.inner.Cancel()
-		}
-	})
+	if notify.Closed(s.done) {
+		return
+	}
+	close(s.done)
+	delete(s.topic.subs, s)
+	if s.inner != nil {
+		s.inner.Cancel()
+	}
 }

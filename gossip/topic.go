@@ -1,52 +1,24 @@
 package gossip
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
-	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
 
 	"github.com/p2pnode/p2pnode/internal/base/lifetime"
 	"github.com/p2pnode/p2pnode/internal/base/notify"
 )
 
-const (
-	// validationTimeout is how long a Validator may take.
-	validationTimeout = 5 * time.Second
-	// validationsRunning is how many messages of one topic are validated at once;
-	// further ones are dropped.
-	validationsRunning = 64
-)
-
-// Message is one message of a topic. Each Validator and Subscription gets its own copy of Data.
-type Message struct {
-	From peer.ID // the author and signer
-	Via  peer.ID // the forwarding peer, possibly From
-	Data []byte
-}
-
-// Verdict is a Validator's result.
-type Verdict int
-
-const (
-	// Accept delivers and forwards the message.
-	Accept Verdict = iota
-	// Reject drops it. After three within an hour, the forwarding peer is ignored in this topic for an hour. Its other
-	// topics and protocols are not affected.
-	Reject
-	// Ignore drops it without penalty: it may be valid but is stale or cannot be checked.
-	Ignore
-)
-
-// Validator checks a topic's messages, including this peer's own, before they are delivered or
-// forwarded. It is called concurrently.
-type Validator func(ctx context.Context, m Message) Verdict
+// lingerTime is how long a plain topic stays joined after its last Close, so that a series of short uses finds its
+// peers once.
+const lingerTime = time.Minute
 
 // TopicError explains why a topic cannot be used.
 type TopicError struct {
@@ -56,32 +28,48 @@ type TopicError struct {
 
 func (e *TopicError) Error() string { return fmt.Sprintf("topic %q: %s", e.Name, e.What) }
 
-// SizeError means that a message exceeds DataSizeMax. A plain topic returns a TopicError instead.
-type SizeError struct {
-	Size int // bytes
-}
-
-func (e *SizeError) Error() string {
-	return fmt.Sprintf("message of %d bytes exceeds the limit of %d", e.Size, DataSizeMax)
-}
-
 // Topic is a joined topic.
 type Topic struct {
-	gossip   *Gossip
-	name     string
-	wire     string // the name that peers know
-	validate Validator
+	*topic
 	calls    lifetime.Lifetime // closed with ErrClosed
+	arrivals watcher           // of Arrival
 
 	// The following are guarded by gossip.life.
-	subs   map[*Subscription]struct{}
-	closed bool
-	inner  *pubsub.Topic             // nil until gossip runs
-	events *pubsub.TopicEventHandler // nil until the first call of Arrival
+	watchers map[*watcher]struct{}
+	closed   bool
 }
 
-// Join joins a topic, and fails if it is already joined. A nil validator accepts every signed
-// message within the size limit. Call Subscribe to receive.
+// topic is this peer's membership in a topic. That of a plain topic is shared by all who have joined it.
+type topic struct {
+	gossip *Gossip
+	name   string
+	wire   string // the name that peers know
+
+	validate    Validator
+	validating  chan struct{}  // a semaphore of validationsRunning slots
+	waitingSize atomic.Int64   // of the messages that wait for a slot, in bytes
+	unvalidated atomic.Uint64  // counts those that got none
+	panics      rate.Sometimes // limits their log, since any peer can cause them
+
+	searched    chan struct{} // closed when messages no longer wait for a first peer
+	backlogTurn chan struct{} // holds a token while the backlog is sent
+
+	// attach sets the following, before begin admits a call.
+	inner    *pubsub.Topic
+	attached time.Time
+
+	// The following are guarded by gossip.life.
+	users       int         // open Topics
+	linger      *time.Timer // runs while there are none
+	subs        map[*Subscription]struct{}
+	searching   bool     // beginSearch was called
+	backlog     [][]byte // see Post
+	backlogSize int      // bytes
+}
+
+// Join joins a topic of this network, and fails if it is already joined. It reaches the peers that Join the same
+// name, and no plain topic. A nil validator accepts every signed message within the size limit. Call Messages or
+// Subscribe to receive.
 func (g *Gossip) Join(name string, validate Validator) (*Topic, error) {
 	if !g.usable() {
 		return nil, fmt.Errorf("join topic %q: %w", name, errNoGossip)
@@ -95,22 +83,44 @@ func (g *Gossip) Join(name string, validate Validator) (*Topic, error) {
 func (g *Gossip) join(name, wire string, validate Validator) (*Topic, error) {
 	g.life.Lock()
 	defer g.life.Unlock()
+	t := g.topics[wire]
 	switch {
 	case g.stopped():
 		return nil, fmt.Errorf("join topic %q: %w", name, ErrStopped)
-	case g.topics[wire] != nil:
+	case t != nil && !isPlain(wire):
 		return nil, &TopicError{name, "already joined"}
-	case countSameKind(g.topics, wire) == TopicsMax:
+	case t == nil && !g.makeRoom(wire):
 		return nil, &TopicError{name, fmt.Sprintf("the limit of %d topics is reached; close one first", TopicsMax)}
 	}
-	t := &Topic{gossip: g, name: name, wire: wire, validate: validate, subs: make(map[*Subscription]struct{})}
-	if g.spawn != nil {
-		if err := t.attach(); err != nil {
-			return nil, fmt.Errorf("join topic %q: %w", name, stopped(err))
+	if t == nil {
+		t = &topic{
+			gossip: g, name: name, wire: wire, subs: make(map[*Subscription]struct{}),
+			validate: validate, validating: make(chan struct{}, validationsRunning), panics: rate.Sometimes{Interval: time.Minute},
+			searched: make(chan struct{}), backlogTurn: make(chan struct{}, 1),
+		}
+		if g.spawn != nil {
+			if err := t.attach(); err != nil {
+				return nil, fmt.Errorf("join topic %q: %w", name, stopped(err))
+			}
+		}
+		g.topics[wire] = t
+	}
+	t.users++
+	t.stopLinger()
+	return &Topic{topic: t, watchers: make(map[*watcher]struct{})}, nil
+}
+
+// makeRoom reports whether one more topic can be joined, and leaves the lingering ones if necessary. life is held.
+func (g *Gossip) makeRoom(wire string) bool {
+	if countSameKind(g.topics, wire) < TopicsMax {
+		return true
+	}
+	for _, t := range g.topics {
+		if t.users == 0 && t.backlog == nil {
+			_ = t.leave() // it fails only with open subscriptions
 		}
 	}
-	g.topics[wire] = t
-	return t, nil
+	return countSameKind(g.topics, wire) < TopicsMax
 }
 
 func checkName(name string) error {
@@ -123,7 +133,7 @@ func checkName(name string) error {
 	return nil
 }
 
-func (t *Topic) usable() bool { return t != nil && t.gossip != nil }
+func (t *Topic) usable() bool { return t != nil && t.topic != nil }
 
 // begin waits until gossip runs, and returns a context that also ends when the topic is closed or
 // gossip stops.
@@ -157,15 +167,14 @@ func stopped(err error) error {
 }
 
 // attach joins the topic in pubsub. Run has started, and gossip.life is held.
-func (t *Topic) attach() error {
+func (t *topic) attach() error {
 	g := t.gossip
 	if err := g.startPubSub(); err != nil {
 		return err
 	}
 	err := g.pubsub.RegisterTopicValidator(t.wire, t.validateMessage,
-		pubsub.WithValidatorTimeout(validationTimeout),
-		pubsub.WithValidatorInline(isPlain(t.wire)), // it is instant, and must not take the others' slots
-		pubsub.WithValidatorConcurrency(validationsRunning))
+		pubsub.WithValidatorInline(t.validate == nil), // it is instant
+		pubsub.WithValidatorConcurrency(validationsMax))
 	if err != nil {
 		return err
 	}
@@ -182,159 +191,13 @@ func (t *Topic) attach() error {
 			return err
 		}
 	}
+	t.attached = time.Now()
 	g.discoverer.enter(t.wire)
 	return nil
 }
 
-// validateMessage is pubsub's validator. It checks the size first, which is cheap, and then asks the application.
-// pubsub has already verified the signature. Its ValidationReject penalises the sender in all topics, which is fair
-// only for a limit that all peers share.
-func (t *Topic) validateMessage(ctx context.Context, _ peer.ID, m *pubsub.Message) pubsub.ValidationResult {
-	if len(m.Data) > DataSizeMax && !isPlain(t.wire) {
-		return pubsub.ValidationReject
-	}
-	if own, ok := m.ValidatorData.(pubsub.ValidationResult); ok {
-		return own // see Publish
-	}
-
-	verdict := t.verdict(ctx, m.GetFrom(), m.ReceivedFrom, m.Data)
-	if verdict == pubsub.ValidationReject {
-		t.gossip.shutouts.add(sender{t.wire, m.ReceivedFrom})
-		return pubsub.ValidationIgnore
-	}
-	return verdict
-}
-
-// verdict asks the topic's Validator.
-func (t *Topic) verdict(ctx context.Context, from, via peer.ID, data []byte) pubsub.ValidationResult {
-	if t.validate == nil {
-		return pubsub.ValidationAccept
-	}
-	switch t.validate(ctx, Message{From: from, Via: via, Data: bytes.Clone(data)}) {
-	case Accept:
-		return pubsub.ValidationAccept
-	case Reject:
-		return pubsub.ValidationReject
-	default:
-		return pubsub.ValidationIgnore
-	}
-}
-
-// Publish signs a copy of data and sends it to the topic, including local subscriptions.
-// Success does not mean that any peer received it. Publish waits for Run, and for up to two
-// seconds if the topic has no known peers while peers are connecting.
-func (t *Topic) Publish(ctx context.Context, data []byte) error {
-	switch plain := t.usable() && isPlain(t.wire); {
-	case plain && len(data) > PlainSizeMax:
-		return &TopicError{t.name, fmt.Sprintf("a message has at most %d bytes", PlainSizeMax)}
-	case !plain && len(data) > DataSizeMax:
-		return &SizeError{len(data)}
-	}
-	if !t.usable() {
-		return fmt.Errorf("publish: %w", lifetime.ErrZero)
-	}
-	// pubsub sends later, and peers ban the author of bytes that changed after they were signed.
-	if err := t.publish(ctx, bytes.Clone(data)); err != nil {
-		return fmt.Errorf("publish to topic %q: %w", t.name, err)
-	}
-	return nil
-}
-
-func (t *Topic) publish(ctx context.Context, data []byte) error {
-	ctx, end, err := t.begin(ctx)
-	if err != nil {
-		return err
-	}
-	defer end()
-
-	t.gossip.life.Lock()
-	inner, started, out := t.inner, t.gossip.pubsubStarted, t.gossip.batcher
-	t.gossip.life.Unlock()
-	if inner == nil {
-		return ErrClosed // before gossip ran
-	}
-	t.awaitMember(ctx, inner, started)
-
-	// The Validator runs here and not inside pubsub, where it would ignore ctx and hold a lock
-	// that Close needs.
-	limited, cancel := context.WithTimeout(ctx, validationTimeout)
-	defer cancel()
-	self := t.gossip.host.ID()
-	verdict := t.verdict(limited, self, self, data)
-	if err := t.ended(ctx); err != nil {
-		return err
-	}
-
-	var batch pubsub.MessageBatch
-	err = inner.AddToBatch(ctx, &batch, data, pubsub.WithValidatorData(verdict))
-	if err == nil {
-		err = out.send(ctx, &batch, t.gossip.flood)
-	}
-	switch {
-	case err == nil:
-		return nil
-	case errors.As(err, new(pubsub.ValidationError)):
-		return ErrRejected
-	}
-	return cmp.Or(t.ended(ctx), stopped(err))
-}
-
-// Peers returns the connected peers known to be in the topic.
-func (t *Topic) Peers() []peer.ID {
-	if !t.usable() {
-		return nil
-	}
-	t.gossip.life.Lock()
-	defer t.gossip.life.Unlock()
-	if t.inner == nil || t.closed || t.gossip.stopped() {
-		return nil
-	}
-	return t.inner.ListPeers()
-}
-
-// Arrival waits for a connected peer to join the topic; current members come first. Only one
-// goroutine may call it at a time. Its errors are ErrClosed, ErrStopped and the context's.
-func (t *Topic) Arrival(ctx context.Context) (peer.ID, error) {
-	if !t.usable() {
-		return "", fmt.Errorf("watch topic: %w", lifetime.ErrZero)
-	}
-	ctx, end, err := t.begin(ctx)
-	if err != nil {
-		return "", fmt.Errorf("watch topic %q: %w", t.name, err)
-	}
-	defer end()
-	events, err := t.watch()
-	if err != nil {
-		return "", fmt.Errorf("watch topic %q: %w", t.name, stopped(err))
-	}
-	for {
-		e, err := events.NextPeerEvent(ctx)
-		if err != nil {
-			return "", cmp.Or(t.ended(ctx), err)
-		}
-		if e.Type == pubsub.PeerJoin {
-			return e.Peer, nil
-		}
-	}
-}
-
-func (t *Topic) watch() (*pubsub.TopicEventHandler, error) {
-	t.gossip.life.Lock()
-	defer t.gossip.life.Unlock()
-	if t.closed {
-		return nil, ErrClosed
-	}
-	if t.events == nil {
-		var err error
-		if t.events, err = t.inner.EventHandler(); err != nil {
-			return nil, err
-		}
-	}
-	return t.events, nil
-}
-
 // Close leaves the topic and closes its subscriptions. Running calls fail with ErrClosed; a second
-// Close does nothing.
+// Close does nothing. The other Topics of the same plain topic are not affected.
 func (t *Topic) Close() error {
 	if !t.usable() {
 		return nil
@@ -347,13 +210,48 @@ func (t *Topic) Close() error {
 		return nil
 	}
 	t.closed = true
-	delete(g.topics, t.wire)
 	for s := range t.subs {
-		s.detach()
+		if s.topic == t {
+			s.detach()
+		}
 	}
-	if t.events != nil {
-		t.events.Cancel()
+	for w := range t.watchers {
+		w.inner.Cancel()
 	}
+
+	t.users--
+	switch {
+	case t.users > 0:
+	case isPlain(t.wire) && g.spawn != nil:
+		t.startLinger()
+	default:
+		return t.leave()
+	}
+	return nil
+}
+
+// startLinger leaves the topic after lingerTime, unless it is joined again. gossip.life is held.
+func (t *topic) startLinger() {
+	t.linger = time.AfterFunc(lingerTime, func() {
+		t.gossip.life.Lock()
+		defer t.gossip.life.Unlock()
+		if t.users == 0 && t.gossip.topics[t.wire] == t {
+			_ = t.leave() // it fails only with open subscriptions
+		}
+	})
+}
+
+func (t *topic) stopLinger() {
+	if t.linger != nil {
+		t.linger.Stop()
+	}
+}
+
+// leave ends the membership in a topic without users. gossip.life is held.
+func (t *topic) leave() error {
+	g := t.gossip
+	t.stopLinger()
+	delete(g.topics, t.wire)
 	if t.inner == nil || g.stopped() {
 		return nil
 	}

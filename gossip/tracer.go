@@ -216,13 +216,11 @@ func (y *tracer) SendRPC(rpc *pubsub.RPC, to peer.ID) {
 // DropRPC counts.
 func (y *tracer) DropRPC(*pubsub.RPC, peer.ID) { y.unsent.Add(1) }
 
-// UndeliverableMessage counts.
-func (y *tracer) UndeliverableMessage(*pubsub.Message) { y.undelivered.Add(1) }
-
 // The rest of pubsub.RawTracer is not counted.
 
 func (y *tracer) Join(string)                                          {}
 func (y *tracer) Leave(string)                                         {}
 func (y *tracer) ThrottlePeer(peer.ID)                                 {}
+func (y *tracer) UndeliverableMessage(*pubsub.Message)                 {}
 func (y *tracer) RecvRPC(*pubsub.RPC)                                  {}
 func (y *tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}

@@ -32,6 +32,9 @@ func namesMethods() []method {
 		{"node.Node.TopicPeers", varies, with("news")},
 		{"node.Node.Topics", varies, nil},
 		{"gossip.Subscription.NextNumbered", waits, nil},
+		{"gossip.Topic.Messages", waits, nil},
+		{"gossip.Topic.PeerEvents", waits, nil},
+		{"gossip.Topic.Post", 0, buffer},
 		{"gossip.Gossip.JoinPlain", 0, func(*fixture) []any { return []any{rand.Text()} }},
 		{"gossip.Gossip.PlainPeers", varies, with("news")},
 	}

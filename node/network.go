@@ -31,7 +31,6 @@ import (
 	"github.com/p2pnode/p2pnode/node/internal/host/peerscore"
 	"github.com/p2pnode/p2pnode/node/internal/host/relayservice"
 	"github.com/p2pnode/p2pnode/node/internal/routing/delegated"
-	"github.com/p2pnode/p2pnode/node/internal/routing/pubsub"
 )
 
 // networking is the part of a Node that talks to peers. The host and the protocols are nil when it is offline.
@@ -58,7 +57,7 @@ type networking struct {
 	dht          *dht.DHT
 	delegated    *delegated.Client // nil without routers and HTTP retrieval
 	gossip       *gossip.Gossip
-	pubsub       *pubsub.Hub
+	subscribers  subscribers
 	publicSide
 
 	internetDefault bool // Options.Internet
@@ -209,7 +208,6 @@ func (n *Node) openGossip(ctx context.Context, o Options) (err error) {
 	if n.gossip, err = gossip.New(n.border.Inside(n.host), g); err != nil {
 		return fmt.Errorf("open gossip: %w", err)
 	}
-	n.openTopics()
 	return n.openInternet(ctx, o.InternetBootstrap, g)
 }
 

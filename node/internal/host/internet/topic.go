@@ -36,7 +36,7 @@ type joinedTopic struct {
 // join joins the topic in a gossip, and passes on its messages and arrivals.
 func (t *topic) join(g *gossip.Gossip) (*joinedTopic, error) {
 	joined, err := g.Join(t.name, func(ctx context.Context, m gossip.Message) gossip.Verdict {
-		verdict := t.judge(ctx, replica.Message(m))
+		verdict := t.judge(ctx, messageOf(m))
 		if verdict == replica.Reject {
 			return gossip.Ignore // it goes no further, and the document has reported the fault
 		}
@@ -51,13 +51,17 @@ func (t *topic) join(g *gossip.Gossip) (*joinedTopic, error) {
 	}
 	next := func(ctx context.Context) (replica.Message, error) {
 		m, err := sub.Next(ctx)
-		return replica.Message(m), err
+		return messageOf(m), err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	h := &joinedTopic{Topic: joined, ended: make(chan struct{}), stop: stop}
 	h.reading.Go(func() { h.err = pump(ctx, next, t.messages); close(h.ended) })
 	h.reading.Go(func() { _ = pump(ctx, joined.Arrival, t.arrivals) }) // it ends with the messages
 	return h, nil
+}
+
+func messageOf(m gossip.Message) replica.Message {
+	return replica.Message{From: m.From, Via: m.Via, Data: m.Data}
 }
 
 func pump[T any](ctx context.Context, next func(context.Context) (T, error), to chan<- T) error {
@@ -99,15 +103,16 @@ func (t *topic) Next(ctx context.Context) (replica.Message, error) {
 // Arrival implements replica.Topic.
 func (t *topic) Arrival(ctx context.Context) (peer.ID, error) { return receive(ctx, t.arrivals, t.own) }
 
-// Publish implements replica.Topic. Each gossip may wait for a first member, so the two publish concurrently.
+// Publish implements replica.Topic. It waits for no search, since a member that is found later pulls what it lacks.
+// But each gossip may wait for a peer that has just connected, so the two publish concurrently.
 func (t *topic) Publish(ctx context.Context, data []byte) error {
 	public := t.public.Load()
 	if public == nil {
-		return t.own.Publish(ctx, data)
+		return t.own.Post(ctx, data)
 	}
 	published := make(chan error, 1)
-	go func() { published <- public.Publish(ctx, data) }()
-	return errors.Join(t.own.Publish(ctx, data), <-published)
+	go func() { published <- public.Post(ctx, data) }()
+	return errors.Join(t.own.Post(ctx, data), <-published)
 }
 
 // Peers implements replica.Topic.
