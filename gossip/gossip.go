@@ -28,8 +28,8 @@
 //     disk remembers a few of each topic (members.go). The discoverer redials them (discovery.go) and searches the
 //     Finder for more (search.go), on the schedule of internal/discovery.
 //   - Recovery restores the state that pubsub loses. A wrapper around its streams repeats forgotten subscriptions
-//     (streams.go), missing streams are reopened (repair.go), and a restarted peer is not scored as an attacker
-//     (restart.go).
+//     (streams.go) and dropped messages (overflow.go), missing streams are reopened (repair.go), and a restarted peer is
+//     not scored as an attacker (restart.go).
 //
 // Sources: the libp2p gossipsub specification, versions 1.0 to 1.3; Vyzovitis et al., "GossipSub: Attack-Resilient
 // Message Propagation", 2020; the score parameters of Lotus, a Filecoin client.
@@ -146,8 +146,8 @@ type Gossip struct {
 	// life is held while topics are joined or closed, including the calls into pubsub. That is safe because none of
 	// pubsub's callbacks takes it.
 	life          sync.Mutex
-	topics        map[string]*topic // by wire name
-	ran           bool
+	topics        map[string]*topic           // by wire name
+	ran           time.Time                   // when Run was called; zero before
 	spawn         func(func(context.Context)) // starts a goroutine that Run waits for; nil unless running
 	createPubSub  func() (*pubsub.PubSub, error)
 	pubsub        *pubsub.PubSub // nil before the first topic
@@ -174,14 +174,14 @@ func New(h host.Host, o Options) (*Gossip, error) {
 	}
 	prefix := "/p2pnode/" + o.Network + "/"
 	y := newTracer(prefix, o.OnFault)
-	y.announcer = newAnnouncer(h, y)
+	y.announcer, y.streams = newAnnouncer(h, y), newStreams(h, y)
 	return &Gossip{
 		host:       h,
 		o:          o,
 		prefix:     prefix,
 		tracer:     y,
 		discoverer: newDiscoverer(h, o, y),
-		streams:    newStreams(h, y),
+		streams:    y.streams,
 		announcer:  y.announcer,
 		shutouts:   newShutouts(),
 		started:    make(chan struct{}),
@@ -236,9 +236,11 @@ func (g *Gossip) Run(ctx context.Context) error {
 func (g *Gossip) claimRun() bool {
 	g.life.Lock()
 	defer g.life.Unlock()
-	first := !g.ran
-	g.ran = true
-	return first
+	if !g.ran.IsZero() {
+		return false
+	}
+	g.ran = time.Now()
+	return true
 }
 
 func (g *Gossip) start(ctx context.Context, tasks *sync.WaitGroup) error {

@@ -56,12 +56,16 @@ func (t *topic) beginSearch() {
 
 // search returns when the topic has a peer, or none is to be expected. It does not wait for the discoverer's schedule.
 func (t *topic) search(ctx context.Context) {
+	g := t.gossip
 	ctx, cancel := context.WithDeadline(ctx, t.attached.Add(searchTime))
 	var searching sync.WaitGroup
 	searching.Go(func() {
 		defer cancel()
-		t.gossip.discoverer.findMembers(ctx, t.wire)
-		if len(t.gossip.host.Network().Peers()) > 0 {
+		if g.alone() { // peers on a LAN connect a moment after the start, and the Finder does not expect them
+			backoff.Sleep(ctx, time.Until(g.ran.Add(helloTime)))
+		}
+		g.discoverer.findMembers(ctx, t.wire)
+		if !g.alone() {
 			backoff.Sleep(ctx, max(helloTime, time.Until(t.attached.Add(meetTime)))) // for the dials
 		}
 	})
@@ -69,6 +73,8 @@ func (t *topic) search(ctx context.Context) {
 	cancel()
 	searching.Wait()
 }
+
+func (g *Gossip) alone() bool { return len(g.host.Network().Peers()) == 0 }
 
 // awaitHellos waits until the topic has a known peer, for as long as a connected peer's hello may still arrive.
 func (t *topic) awaitHellos(ctx context.Context) {

@@ -3,6 +3,7 @@ package gossip
 import (
 	"bufio"
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,9 +35,10 @@ type streams struct {
 	tracer *tracer
 	large  atomic.Bool // a plain topic was joined: see frames.go
 
-	mu  sync.Mutex // guards the open streams
-	in  map[peer.ID]*inbound
-	out map[peer.ID]*outbound
+	mu           sync.Mutex // guards the following
+	in           map[peer.ID]*inbound
+	out          map[peer.ID]*outbound
+	overflowSize int // of all inbound streams, in bytes
 }
 
 func newStreams(h host.Host, y *tracer) *streams {
@@ -53,10 +55,11 @@ func (h *streams) open(p peer.ID) (in, out bool) {
 func (h *streams) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
 	h.Host.SetStreamHandler(id, func(s network.Stream) {
 		p, done := s.Conn().RemotePeer(), make(chan struct{})
-		in := &inbound{Stream: s, frames: make(chan []byte), repeat: make(chan struct{}, 1), topics: announced{}}
+		in := &inbound{Stream: s, host: h, frames: make(chan []byte), repeat: make(chan struct{}, 1), overflowed: make(chan struct{}, 1), topics: announced{}}
 		in.begin = sync.OnceFunc(func() { h.adopt(p, in); go in.pump(&h.large, done) })
 		handle(in)
 		close(done)
+		defer h.takeOverflow(in, math.MaxInt) // once it can get no more
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if h.in[p] == in {
@@ -100,12 +103,16 @@ func (h *streams) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) 
 // inbound passes whole frames to pubsub, and repeated subscriptions between them.
 type inbound struct {
 	network.Stream
+	host   *streams
 	begin  func() // at the first Read, when pubsub has chosen this among the peer's streams
 	frames chan []byte
 	err    error         // why frames was closed
 	repeat chan struct{} // holds a token when pubsub may have forgotten topics
 	topics announced
 	unread []byte
+
+	overflow   [][]byte      // see overflow.go; guarded by host.mu
+	overflowed chan struct{} // holds a token while there is some
 }
 
 // pump reads in place of pubsub, whose Read must be able to return while the peer is silent.
@@ -128,10 +135,17 @@ func (s *inbound) Read(b []byte) (int, error) {
 	s.begin()
 	for len(s.unread) == 0 {
 		s.unread = nil // frees the last frame
+		frames := s.frames
+		if len(s.overflowed) > 0 {
+			frames = nil
+		}
 		select {
 		case <-s.repeat:
 			s.unread = s.topics.frames()
-		case frame, ok := <-s.frames:
+		case <-s.overflowed:
+			time.Sleep(overflowPause)
+			s.unread = s.host.takeOverflow(s, overflowBatch)
+		case frame, ok := <-frames:
 			if !ok {
 				return 0, s.err
 			}

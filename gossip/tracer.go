@@ -27,6 +27,7 @@ type tracer struct {
 	onFault   fault.Func
 	announcer *announcer
 	requester *requester
+	streams   *streams
 
 	delivered, duplicate, rejected, undelivered, unsent atomic.Uint64
 
@@ -185,6 +186,12 @@ func (y *tracer) DeliverMessage(m *pubsub.Message) {
 
 // RejectMessage counts, and reports the sender if it is certainly at fault: see Options.OnFault.
 func (y *tracer) RejectMessage(m *pubsub.Message, reason string) {
+	if reason == pubsub.RejectValidationQueueFull {
+		if !y.streams.addOverflow(m) {
+			y.undelivered.Add(1)
+		}
+		return
+	}
 	y.rejected.Add(1)
 	if m.Local {
 		return
