@@ -8,7 +8,7 @@ import (
 	"crypto/sha256"
 	"encoding"
 	"encoding/binary"
-	"hash"
+	"io"
 	"slices"
 
 	"github.com/ipfs/go-cid"
@@ -22,26 +22,45 @@ const magic = "sha\x03"
 // State is the chaining value of SHA-256 between two chunks of 64 bytes. The digest is the last of them.
 type State = [sha256.Size]byte
 
-// Of returns the state of a SHA-256 that has taken whole chunks.
-func Of(h hash.Hash) State {
-	marshalled, _ := h.(encoding.BinaryMarshaler).MarshalBinary() // it never fails
+// initial is the State before the first chunk.
+const initial = "\x6a\x09\xe6\x67\xbb\x67\xae\x85\x3c\x6e\xf3\x72\xa5\x4f\xf5\x3a\x51\x0e\x52\x7f\x9b\x05\x68\x8c\x1f\x83\xd9\xab\x5b\xe0\xcd\x19"
+
+// Hash is a SHA-256 from Resume.
+type Hash interface {
+	io.Writer
+	Sum(b []byte) []byte
+}
+
+// Of returns the state of a Hash that has taken whole chunks.
+func Of(h Hash) State {
+	if p, ok := h.(*portable); ok {
+		return p.state
+	}
+	marshalled, _ := h.(encoding.BinaryMarshaler).MarshalBinary() // resume has tried it
 	return State(marshalled[len(magic):])
 }
 
 // Resume returns a SHA-256 that has a state after offset bytes of whole chunks. At offset 0 it ignores the state, since
 // only one is valid there.
-func Resume(state State, offset int) hash.Hash {
-	h := sha256.New()
-	if offset == 0 {
-		return h
-	}
+func Resume(state State, offset int) Hash { return resume(sha256.New(), state, offset) }
 
+// resume uses the build's own SHA-256 if that reads and writes the known format. One that calls the system's library,
+// as in Microsoft's Go, may do neither.
+func resume(own Hash, state State, offset int) Hash {
+	if offset == 0 {
+		state = State([]byte(initial))
+	}
 	marshalled := slices.Concat([]byte(magic), state[:], make([]byte, sha256.BlockSize))
 	marshalled = binary.BigEndian.AppendUint64(marshalled, uint64(offset))
-	if err := h.(encoding.BinaryUnmarshaler).UnmarshalBinary(marshalled); err != nil {
-		panic(err) // it checks only the magic and the length
+
+	reader, reads := own.(encoding.BinaryUnmarshaler)
+	writer, writes := own.(encoding.BinaryMarshaler)
+	if reads && writes && reader.UnmarshalBinary(marshalled) == nil {
+		if written, _ := writer.MarshalBinary(); slices.Equal(written, marshalled) {
+			return own
+		}
 	}
-	return h
+	return &portable{state: state, length: offset}
 }
 
 // Digest returns the digest in a CID. ok is false unless that is a whole SHA-256.

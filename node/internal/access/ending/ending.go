@@ -51,7 +51,7 @@ func encode(data []byte) []byte {
 	if len(data) == 0 {
 		return size
 	}
-	hash, offset := sha256.New(), tailOffset(len(data))
+	hash, offset := midstate.Resume(midstate.State{}, 0), tailOffset(len(data))
 	hash.Write(data[:offset])
 	state := midstate.Of(hash)
 	return slices.Concat(size, state[:], data[offset:])
