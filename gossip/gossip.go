@@ -147,6 +147,7 @@ type Gossip struct {
 	// pubsub's callbacks takes it.
 	life          sync.Mutex
 	topics        map[string]*topic           // by wire name
+	backlogs      map[*topic][][]byte         // the messages that Post holds
 	ran           time.Time                   // when Run was called; zero before
 	spawn         func(func(context.Context)) // starts a goroutine that Run waits for; nil unless running
 	createPubSub  func() (*pubsub.PubSub, error)
@@ -187,6 +188,7 @@ func New(h host.Host, o Options) (*Gossip, error) {
 		started:    make(chan struct{}),
 		ended:      make(chan struct{}),
 		topics:     make(map[string]*topic),
+		backlogs:   make(map[*topic][][]byte),
 	}, nil
 }
 

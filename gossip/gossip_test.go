@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -229,6 +230,36 @@ func TestNothingOutlivesRun(t *testing.T) {
 	if err := g.Run(t.Context()); err == nil {
 		t.Error("ran twice")
 	}
+}
+
+func TestClosesMayRaceWithEachOtherAndTheEnd(t *testing.T) {
+	g, err := gossip.New(newHost(t), gossip.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stop := run(t, g)
+	var calls sync.WaitGroup
+	for i := range 20 {
+		topic, sub := joinPlain(t, g, fmt.Sprint(i%2))
+		calls.Go(func() {
+			for _, err := range topic.PeerEvents(t.Context()) {
+				if !errors.Is(err, gossip.ErrClosed) && !errors.Is(err, gossip.ErrStopped) {
+					t.Errorf("events: %v", err)
+				}
+			}
+		})
+		calls.Go(sub.Close)
+		calls.Go(sub.Close)
+		calls.Go(func() {
+			if err := topic.Close(); err != nil {
+				t.Errorf("close: %v", err)
+			}
+		})
+	}
+	_, late := join(t, g, "late", nil)
+	stop()
+	late.Close()
+	calls.Wait()
 }
 
 func TestCloseAndJoinAgain(t *testing.T) {

@@ -36,9 +36,9 @@ func (t *Topic) Publish(ctx context.Context, data []byte) error {
 	})
 }
 
-// Post is Publish for callers that cannot wait for the search. If the topic has no subscriber, not even a local one,
-// up to BufferSize of its messages are held, and sent in order when the search ends. They are lost if gossip stops, or
-// a topic of Join is closed, before that.
+// Post is Publish for callers that cannot wait for the search. If the topic has no subscriber, not even
+// a local one, up to BufferSize of its messages are held, and sent in order when the search ends. They are lost if
+// gossip stops, or a topic of Join is closed, before that.
 func (t *Topic) Post(ctx context.Context, data []byte) error {
 	return t.publish(ctx, data, func(ctx context.Context, data []byte) error {
 		held, full := t.hold(data)
@@ -94,7 +94,9 @@ func (t *Topic) publish(ctx context.Context, data []byte, send func(context.Cont
 // send signs a message that the Validator has accepted, and hands it to pubsub.
 func (t *topic) send(ctx context.Context, data []byte) error {
 	g := t.gossip
-	t.awaitHellos(ctx)
+	if !t.hasPeer() {
+		t.awaitPeer(ctx, g.helloDeadline(g.pubsubStarted))
+	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -110,29 +112,17 @@ func (t *topic) hold(data []byte) (held, full bool) {
 	g := t.gossip
 	g.life.Lock()
 	defer g.life.Unlock()
-	if len(t.subs) > 0 || notify.Closed(t.searched) || !t.needsSearch() {
+	tooMany := g.backlogs[t] == nil && len(g.backlogs) == backlogsMax
+	if tooMany || len(t.subs) > 0 || notify.Closed(t.searched) || !t.needsSearch() {
 		return false, false
 	}
 	if t.backlogSize+len(data)+messageCost > BufferSize {
 		return false, true
 	}
-	if t.backlog == nil && g.countBacklogs() == backlogsMax {
-		return false, false
-	}
-	t.backlog = append(t.backlog, data)
+	g.backlogs[t] = append(g.backlogs[t], data)
 	t.backlogSize += len(data) + messageCost
 	t.beginSearch()
 	return true, false
-}
-
-// countBacklogs returns how many topics have a backlog. life is held.
-func (g *Gossip) countBacklogs() (n int) {
-	for _, t := range g.topics {
-		if t.backlog != nil {
-			n++
-		}
-	}
-	return n
 }
 
 // sendBacklog sends the held messages, or waits for the goroutine that is sending them. Their authors have returned,
@@ -148,8 +138,9 @@ func (t *topic) sendBacklog(ctx context.Context) {
 	defer cancel()
 
 	t.gossip.life.Lock()
-	backlog := t.backlog
-	t.backlog, t.backlogSize = nil, 0
+	backlog := t.gossip.backlogs[t]
+	delete(t.gossip.backlogs, t)
+	t.backlogSize = 0
 	t.gossip.life.Unlock()
 	for _, data := range backlog {
 		if t.send(ctx, data) != nil {

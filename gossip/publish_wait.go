@@ -25,7 +25,7 @@ const (
 
 // needsSearch reports whether a topic without a known peer was joined so recently that the Finder may know some.
 func (t *topic) needsSearch() bool {
-	return t.gossip.o.Finder != nil && time.Since(t.attached) < searchTime && len(t.inner.ListPeers()) == 0
+	return t.gossip.o.Finder != nil && time.Since(t.attached) < searchTime && !t.hasPeer()
 }
 
 // searchOnce returns a channel that is closed when the search for a first peer has ended, or is not needed.
@@ -57,7 +57,7 @@ func (t *topic) beginSearch() {
 // search returns when the topic has a peer, or none is to be expected. It does not wait for the discoverer's schedule.
 func (t *topic) search(ctx context.Context) {
 	g := t.gossip
-	ctx, cancel := context.WithDeadline(ctx, t.attached.Add(searchTime))
+	ctx, cancel := context.WithCancel(ctx)
 	var searching sync.WaitGroup
 	searching.Go(func() {
 		defer cancel()
@@ -69,31 +69,24 @@ func (t *topic) search(ctx context.Context) {
 			backoff.Sleep(ctx, max(helloTime, time.Until(t.attached.Add(meetTime)))) // for the dials
 		}
 	})
-	t.awaitPeer(ctx)
+	t.awaitPeer(ctx, t.attached.Add(searchTime))
 	cancel()
 	searching.Wait()
 }
 
 func (g *Gossip) alone() bool { return len(g.host.Network().Peers()) == 0 }
 
-// awaitHellos waits until the topic has a known peer, for as long as a connected peer's hello may still arrive.
-func (t *topic) awaitHellos(ctx context.Context) {
-	if len(t.inner.ListPeers()) > 0 {
-		return
-	}
-	ctx, cancel := context.WithDeadline(ctx, t.gossip.helloDeadline(t.gossip.pubsubStarted))
-	defer cancel()
-	t.awaitPeer(ctx)
-}
+func (t *topic) hasPeer() bool { return len(t.inner.ListPeers()) > 0 }
 
-// awaitPeer waits until the topic has a known peer, or ctx ends.
-func (t *topic) awaitPeer(ctx context.Context) {
-	for ctx.Err() == nil {
+// awaitPeer waits until the topic has a known peer, but at most until a deadline.
+func (t *topic) awaitPeer(ctx context.Context, deadline time.Time) {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	for {
 		hello := t.gossip.tracer.nextHello()
-		if len(t.inner.ListPeers()) > 0 {
+		if t.hasPeer() || !notify.Wait(ctx, hello) {
 			return
 		}
-		notify.Wait(ctx, hello)
 	}
 }
 

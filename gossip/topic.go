@@ -62,9 +62,8 @@ type topic struct {
 	users       int         // open Topics
 	linger      *time.Timer // runs while there are none
 	subs        map[*Subscription]struct{}
-	searching   bool     // beginSearch was called
-	backlog     [][]byte // see Post
-	backlogSize int      // bytes
+	searching   bool // beginSearch was called
+	backlogSize int  // of its messages in gossip.backlogs, in bytes
 }
 
 // Join joins a topic of this network, and fails if it is already joined. It reaches the peers that Join the same
@@ -93,11 +92,9 @@ func (g *Gossip) join(name, wire string, validate Validator) (*Topic, error) {
 		return nil, &TopicError{name, fmt.Sprintf("the limit of %d topics is reached; close one first", TopicsMax)}
 	}
 	if t == nil {
-		t = &topic{
-			gossip: g, name: name, wire: wire, subs: make(map[*Subscription]struct{}),
+		t = &topic{gossip: g, name: name, wire: wire, subs: make(map[*Subscription]struct{}),
 			validate: validate, validating: make(chan struct{}, validationsRunning), panics: rate.Sometimes{Interval: time.Minute},
-			searched: make(chan struct{}), backlogTurn: make(chan struct{}, 1),
-		}
+			searched: make(chan struct{}), backlogTurn: make(chan struct{}, 1)}
 		if g.spawn != nil {
 			if err := t.attach(); err != nil {
 				return nil, fmt.Errorf("join topic %q: %w", name, stopped(err))
@@ -116,7 +113,7 @@ func (g *Gossip) makeRoom(wire string) bool {
 		return true
 	}
 	for _, t := range g.topics {
-		if t.users == 0 && t.backlog == nil {
+		if t.users == 0 && g.backlogs[t] == nil {
 			_ = t.leave() // it fails only with open subscriptions
 		}
 	}

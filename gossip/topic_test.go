@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -372,6 +373,52 @@ func TestPostWaitsWhenItsBacklogIsFull(t *testing.T) {
 		}
 		if got, dropped := drain(t, s); len(got)+dropped != sent || took < time.Second {
 			t.Errorf("%d of %d messages have arrived, and the last call took %v", len(got)+dropped, sent, took)
+		}
+	})
+}
+
+// Each round closes a topic with an open subscription, and joins it again within gossipsub's backoff.
+func TestAPeerThatJoinsAgainArrivesAndHearsAgain(t *testing.T) {
+	pairOf(t, func(t *testing.T, author, reader *Gossip) {
+		topic := enter(t, author)
+		listen(t, topic)
+		dial(t, author.host, reader.host)
+		next, stop := iter.Pull2(topic.PeerEvents(t.Context()))
+		defer stop()
+		for round := range 5 {
+			theirs := enter(t, reader)
+			s := listen(t, theirs)
+			arrival, _, _ := next()
+			must.Do(topic.Publish(t.Context(), []byte("hello")))
+			must.Get(s.Next(t.Context()))
+			must.Do(theirs.Close())
+			if departure, _, _ := next(); arrival.Left || !departure.Left {
+				t.Fatalf("round %d: got %v and %v", round, arrival, departure)
+			}
+		}
+	})
+}
+
+func TestPeerEventsAgreeWithPeersAfterQuickReconnections(t *testing.T) {
+	pairOf(t, func(t *testing.T, author, reader *Gossip) {
+		topic, s := meet(t, author, reader, "news", nil)
+		var present atomic.Bool
+		go func() {
+			for e, err := range topic.PeerEvents(t.Context()) {
+				if err == nil && present.Swap(!e.Left) != e.Left {
+					t.Errorf("%v twice", e)
+				}
+			}
+		}()
+		for i := range 10 {
+			time.Sleep(time.Duration(i) * 20 * time.Millisecond) // of virtual time
+			must.Do(reader.host.Network().ClosePeer(author.host.ID()))
+			dial(t, reader.host, author.host)
+		}
+		time.Sleep(time.Minute)
+		must.Do(topic.Publish(t.Context(), []byte("hello")))
+		if got, _ := drain(t, s); len(got) != 1 || !present.Load() {
+			t.Errorf("got %d messages; the peer is present: %t", len(got), present.Load())
 		}
 	})
 }
