@@ -46,7 +46,8 @@ func (h *streams) takeOverflow(in *inbound, n int) (frames []byte) {
 		h.overflowSize -= len(frame) + messageCost
 	}
 	clear(in.overflow[:n])
-	if in.overflow = in.overflow[n:]; len(in.overflow) > 0 {
+	in.overflow = in.overflow[n:]
+	if len(in.overflow) > 0 {
 		notify.Send(in.overflowed)
 	}
 	return frames
