@@ -26,7 +26,7 @@ type topic struct {
 
 // joinedTopic is the topic in one gossip.
 type joinedTopic struct {
-	*gossip.Topic
+	topic   *gossip.Topic // not embedded, or each user of a node would compile all its methods again
 	ended   chan struct{} // closed when no more messages come
 	err     error         // the reason; set before ended is closed
 	stop    context.CancelFunc
@@ -54,7 +54,7 @@ func (t *topic) join(g *gossip.Gossip) (*joinedTopic, error) {
 		return messageOf(m), err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	h := &joinedTopic{Topic: joined, ended: make(chan struct{}), stop: stop}
+	h := &joinedTopic{topic: joined, ended: make(chan struct{}), stop: stop}
 	h.reading.Go(func() { h.err = pump(ctx, next, t.messages); close(h.ended) })
 	h.reading.Go(func() { _ = pump(ctx, joined.Arrival, t.arrivals) }) // it ends with the messages
 	return h, nil
@@ -81,7 +81,7 @@ func pump[T any](ctx context.Context, next func(context.Context) (T, error), to 
 func (h *joinedTopic) close() error {
 	h.stop()
 	h.reading.Wait()
-	return h.Close()
+	return h.topic.Close()
 }
 
 func receive[T any](ctx context.Context, from <-chan T, own *joinedTopic) (v T, err error) {
@@ -108,18 +108,18 @@ func (t *topic) Arrival(ctx context.Context) (peer.ID, error) { return receive(c
 func (t *topic) Publish(ctx context.Context, data []byte) error {
 	public := t.public.Load()
 	if public == nil {
-		return t.own.Post(ctx, data)
+		return t.own.topic.Post(ctx, data)
 	}
 	published := make(chan error, 1)
-	go func() { published <- public.Post(ctx, data) }()
-	return errors.Join(t.own.Post(ctx, data), <-published)
+	go func() { published <- public.topic.Post(ctx, data) }()
+	return errors.Join(t.own.topic.Post(ctx, data), <-published)
 }
 
 // Peers implements replica.Topic.
 func (t *topic) Peers() []peer.ID {
-	peers := t.own.Peers()
+	peers := t.own.topic.Peers()
 	if public := t.public.Load(); public != nil {
-		peers = slices.Concat(peers, public.Peers())
+		peers = slices.Concat(peers, public.topic.Peers())
 		slices.Sort(peers)
 	}
 	return slices.Compact(peers)
