@@ -27,6 +27,7 @@ type tracer struct {
 	onFault   fault.Func
 	announcer *announcer
 	requester *requester
+	streams   *streams
 
 	delivered, duplicate, rejected, undelivered, unsent atomic.Uint64
 
@@ -185,6 +186,12 @@ func (y *tracer) DeliverMessage(m *pubsub.Message) {
 
 // RejectMessage counts, and reports the sender if it is certainly at fault: see Options.OnFault.
 func (y *tracer) RejectMessage(m *pubsub.Message, reason string) {
+	if reason == pubsub.RejectValidationQueueFull {
+		if !y.streams.addOverflow(m) {
+			y.undelivered.Add(1)
+		}
+		return
+	}
 	y.rejected.Add(1)
 	if m.Local {
 		return
@@ -216,13 +223,11 @@ func (y *tracer) SendRPC(rpc *pubsub.RPC, to peer.ID) {
 // DropRPC counts.
 func (y *tracer) DropRPC(*pubsub.RPC, peer.ID) { y.unsent.Add(1) }
 
-// UndeliverableMessage counts.
-func (y *tracer) UndeliverableMessage(*pubsub.Message) { y.undelivered.Add(1) }
-
 // The rest of pubsub.RawTracer is not counted.
 
 func (y *tracer) Join(string)                                          {}
 func (y *tracer) Leave(string)                                         {}
 func (y *tracer) ThrottlePeer(peer.ID)                                 {}
+func (y *tracer) UndeliverableMessage(*pubsub.Message)                 {}
 func (y *tracer) RecvRPC(*pubsub.RPC)                                  {}
 func (y *tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}

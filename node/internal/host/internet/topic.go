@@ -26,7 +26,7 @@ type topic struct {
 
 // joinedTopic is the topic in one gossip.
 type joinedTopic struct {
-	*gossip.Topic
+	topic   *gossip.Topic // not embedded, or each user of a node would compile all its methods again
 	ended   chan struct{} // closed when no more messages come
 	err     error         // the reason; set before ended is closed
 	stop    context.CancelFunc
@@ -36,7 +36,7 @@ type joinedTopic struct {
 // join joins the topic in a gossip, and passes on its messages and arrivals.
 func (t *topic) join(g *gossip.Gossip) (*joinedTopic, error) {
 	joined, err := g.Join(t.name, func(ctx context.Context, m gossip.Message) gossip.Verdict {
-		verdict := t.judge(ctx, replica.Message(m))
+		verdict := t.judge(ctx, messageOf(m))
 		if verdict == replica.Reject {
 			return gossip.Ignore // it goes no further, and the document has reported the fault
 		}
@@ -51,13 +51,17 @@ func (t *topic) join(g *gossip.Gossip) (*joinedTopic, error) {
 	}
 	next := func(ctx context.Context) (replica.Message, error) {
 		m, err := sub.Next(ctx)
-		return replica.Message(m), err
+		return messageOf(m), err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	h := &joinedTopic{Topic: joined, ended: make(chan struct{}), stop: stop}
+	h := &joinedTopic{topic: joined, ended: make(chan struct{}), stop: stop}
 	h.reading.Go(func() { h.err = pump(ctx, next, t.messages); close(h.ended) })
 	h.reading.Go(func() { _ = pump(ctx, joined.Arrival, t.arrivals) }) // it ends with the messages
 	return h, nil
+}
+
+func messageOf(m gossip.Message) replica.Message {
+	return replica.Message{From: m.From, Via: m.Via, Data: m.Data}
 }
 
 func pump[T any](ctx context.Context, next func(context.Context) (T, error), to chan<- T) error {
@@ -77,7 +81,7 @@ func pump[T any](ctx context.Context, next func(context.Context) (T, error), to 
 func (h *joinedTopic) close() error {
 	h.stop()
 	h.reading.Wait()
-	return h.Close()
+	return h.topic.Close()
 }
 
 func receive[T any](ctx context.Context, from <-chan T, own *joinedTopic) (v T, err error) {
@@ -99,22 +103,23 @@ func (t *topic) Next(ctx context.Context) (replica.Message, error) {
 // Arrival implements replica.Topic.
 func (t *topic) Arrival(ctx context.Context) (peer.ID, error) { return receive(ctx, t.arrivals, t.own) }
 
-// Publish implements replica.Topic. Each gossip may wait for a first member, so the two publish concurrently.
+// Publish implements replica.Topic. It waits for no search, since a member that is found later pulls what it lacks.
+// But each gossip may wait for a peer that has just connected, so the two publish concurrently.
 func (t *topic) Publish(ctx context.Context, data []byte) error {
 	public := t.public.Load()
 	if public == nil {
-		return t.own.Publish(ctx, data)
+		return t.own.topic.Post(ctx, data)
 	}
 	published := make(chan error, 1)
-	go func() { published <- public.Publish(ctx, data) }()
-	return errors.Join(t.own.Publish(ctx, data), <-published)
+	go func() { published <- public.topic.Post(ctx, data) }()
+	return errors.Join(t.own.topic.Post(ctx, data), <-published)
 }
 
 // Peers implements replica.Topic.
 func (t *topic) Peers() []peer.ID {
-	peers := t.own.Peers()
+	peers := t.own.topic.Peers()
 	if public := t.public.Load(); public != nil {
-		peers = slices.Concat(peers, public.Peers())
+		peers = slices.Concat(peers, public.topic.Peers())
 		slices.Sort(peers)
 	}
 	return slices.Compact(peers)
