@@ -7,7 +7,8 @@ import (
 	"math/bits"
 )
 
-// portable is a slow SHA-256 after FIPS 180-4, for builds whose own hides its state.
+// portable is a slow SHA-256 after FIPS 180-4, for builds whose own hides its state. Such a build cannot just do
+// without slices, since peers ask for them unoffered.
 type portable struct {
 	state  State
 	rest   []byte // less than a chunk
