@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 
@@ -28,15 +29,17 @@ func (e *SizeError) Error() string {
 // any peer received it: Peers tells whether there is one.
 //
 // Publish waits for Run. In a topic that was just joined and has no known peer, it also waits while the Finder
-// searches for one: until five seconds after the join, or ten if the search is slow.
+// searches for one: until five seconds after the join, or ten if the search is slow. A burst slows down to the rate of
+// the topic's fastest peer.
 func (t *Topic) Publish(ctx context.Context, data []byte) error {
 	return t.publish(ctx, data, func(ctx context.Context, data []byte) error {
 		notify.Wait(ctx, t.searchOnce())
+		t.await(ctx, time.Now().Add(writeTime), t.hasRoom)
 		return t.send(ctx, data)
 	})
 }
 
-// Post is Publish for callers that cannot wait for the search. If the topic has no subscriber, not even
+// Post is Publish for callers that cannot wait for the search or a slow peer. If the topic has no subscriber, not even
 // a local one, up to BufferSize of its messages are held, and sent in order when the search ends. They are lost if
 // gossip stops, or a topic of Join is closed, before that.
 func (t *Topic) Post(ctx context.Context, data []byte) error {
@@ -95,7 +98,7 @@ func (t *Topic) publish(ctx context.Context, data []byte, send func(context.Cont
 func (t *topic) send(ctx context.Context, data []byte) error {
 	g := t.gossip
 	if !t.hasPeer() {
-		t.awaitPeer(ctx, g.helloDeadline(g.pubsubStarted))
+		t.await(ctx, g.helloDeadline(g.pubsubStarted), t.hasPeer)
 	}
 	if err := ctx.Err(); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 )
 
 // A message reaches only the subscribers that are known when it is sent. So the first one waits for a search, and
-// any one waits for the subscriptions of peers that have just connected.
+// any one waits for the subscriptions of peers that have just connected. A burst also waits for room in the peers' queues.
 
 const (
 	// helloTime is how long a new peer may take to send its hello, the first RPC with its subscriptions: a few round
@@ -21,6 +21,8 @@ const (
 	// meetTime is how long after a join a message waits although the search has found no peer. One that has joined
 	// at the same time may still be found by the discoverer's first search, or find this one by its own.
 	meetTime = 5 * time.Second
+	// queuedFull is the length of a peer's queue at which it has no room for own messages. The rest is for others'.
+	queuedFull = queueMax / 2
 )
 
 // needsSearch reports whether a topic without a known peer was joined so recently that the Finder may know some.
@@ -69,7 +71,7 @@ func (t *topic) search(ctx context.Context) {
 			backoff.Sleep(ctx, max(helloTime, time.Until(t.attached.Add(meetTime)))) // for the dials
 		}
 	})
-	t.awaitPeer(ctx, t.attached.Add(searchTime))
+	t.await(ctx, t.attached.Add(searchTime), t.hasPeer)
 	cancel()
 	searching.Wait()
 }
@@ -78,30 +80,59 @@ func (g *Gossip) alone() bool { return len(g.host.Network().Peers()) == 0 }
 
 func (t *topic) hasPeer() bool { return len(t.inner.ListPeers()) > 0 }
 
-// awaitPeer waits until the topic has a known peer, but at most until a deadline.
-func (t *topic) awaitPeer(ctx context.Context, deadline time.Time) {
+// hasRoom is false while the queues of all peers are full. One slow peer must not delay the others.
+func (t *topic) hasRoom() bool { return !t.gossip.tracer.allFull(t.wire) }
+
+// await waits until a condition on the topic's peers holds, but at most until a deadline.
+func (t *topic) await(ctx context.Context, deadline time.Time, holds func() bool) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	for {
-		hello := t.gossip.tracer.nextHello()
-		if t.hasPeer() || !notify.Wait(ctx, hello) {
+		changed := t.gossip.tracer.nextChange()
+		if holds() || !notify.Wait(ctx, changed) {
 			return
 		}
 	}
 }
 
-// nextHello returns a channel that is closed when a peer has sent subscriptions, or an outbound stream has opened.
-// Publishing needs both, and they come in any order.
-func (y *tracer) nextHello() <-chan struct{} {
+// allFull reports whether a topic has peers, and none has room.
+func (y *tracer) allFull(topic string) (full bool) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	return y.hello
+	for _, a := range y.peers {
+		if _, in := a.topics[topic]; in {
+			if full = a.queued >= queuedFull; !full {
+				break
+			}
+		}
+	}
+	return full
 }
 
-// signalHello closes the channel of nextHello. mu is held.
-func (y *tracer) signalHello() {
-	close(y.hello)
-	y.hello = make(chan struct{})
+func (y *tracer) addQueued(p peer.ID, n int) {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	if a, known := y.peers[p]; known {
+		a.queued += n
+		y.peers[p] = a
+		if a.queued == queuedFull-1 {
+			y.signalChange()
+		}
+	}
+}
+
+// nextChange returns a channel that is closed when a peer has sent subscriptions, or its outbound stream has opened,
+// ended or regained room. Publishing needs several of these, and they come in any order.
+func (y *tracer) nextChange() <-chan struct{} {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	return y.changed
+}
+
+// signalChange closes the channel of nextChange. mu is held.
+func (y *tracer) signalChange() {
+	close(y.changed)
+	y.changed = make(chan struct{})
 }
 
 // helloDeadline returns when all connected peers should have sent their hellos. A peer's helloTime begins when it

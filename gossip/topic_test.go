@@ -377,6 +377,21 @@ func TestPostWaitsWhenItsBacklogIsFull(t *testing.T) {
 	})
 }
 
+func TestPublishSlowsDownToItsFastestPeer(t *testing.T) {
+	pairOf(t, func(t *testing.T, author, reader *Gossip) {
+		const sent = 6 * queueMax
+		topic, s := meet(t, author, reader, "jobs", nil)
+		go func() {
+			for range sent {
+				must.Do(topic.Publish(t.Context(), make([]byte, 10_000)))
+			}
+		}()
+		if got, _ := drain(t, s); len(got) != sent || author.Stats().Unsent > 0 {
+			t.Errorf("got %d of %d messages; author: %+v", len(got), sent, author.Stats())
+		}
+	})
+}
+
 // Each round closes a topic with an open subscription, and joins it again within gossipsub's backoff.
 func TestAPeerThatJoinsAgainArrivesAndHearsAgain(t *testing.T) {
 	pairOf(t, func(t *testing.T, author, reader *Gossip) {

@@ -36,7 +36,7 @@ type tracer struct {
 	mu       sync.Mutex // guards the following
 	peers    map[peer.ID]peerState
 	own      map[string]struct{} // topics of this peer
-	hello    chan struct{}       // closed and replaced by signalHello
+	changed  chan struct{}       // closed and replaced by signalChange
 	presence presence
 	backoffs map[peer.ID]map[string]pruneBackoff // by topic; they outlast a connection
 }
@@ -44,6 +44,7 @@ type tracer struct {
 // peerState is the tracer's record of one peer.
 type peerState struct {
 	protocol protocol.ID
+	queued   int                   // RPCs that pubsub has yet to write to it
 	asked    need                  // by its requests for messages
 	topics   map[string]membership // its subscriptions
 	meshes   map[string]time.Time  // when it entered the mesh, by topic
@@ -62,7 +63,7 @@ var (
 func newTracer(prefix string, onFault fault.Func) *tracer {
 	return &tracer{
 		prefix: prefix, onFault: onFault, requester: newRequester(), news: make(chan struct{}, 1), backoffs: make(map[peer.ID]map[string]pruneBackoff),
-		peers: make(map[peer.ID]peerState), own: make(map[string]struct{}), hello: make(chan struct{}), presence: newPresence(),
+		peers: make(map[peer.ID]peerState), own: make(map[string]struct{}), changed: make(chan struct{}), presence: newPresence(),
 	}
 }
 
@@ -117,7 +118,7 @@ func (y *tracer) FilterIncomingSubscriptions(from peer.ID, subs []*pb.RPC_SubOpt
 	}
 
 	y.meetLocked(from)
-	y.signalHello()
+	y.signalChange()
 	return kept[:n], nil
 }
 
@@ -149,7 +150,7 @@ func (y *tracer) OnNewOutboundStream(p peer.ID, id protocol.ID) {
 	}
 	a.protocol = id
 	y.peers[p] = a
-	y.signalHello()
+	y.signalChange()
 }
 
 // OnClosedOutboundStream stops tracking a peer, which pubsub has forgotten.
@@ -157,6 +158,7 @@ func (y *tracer) OnClosedOutboundStream(p peer.ID) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	y.peerLost(p)
+	y.signalChange()
 }
 
 // Graft records that a peer has entered a topic's mesh.
@@ -212,22 +214,25 @@ func (y *tracer) DuplicateMessage(m *pubsub.Message) {
 	y.announcer.addCopy(m.Message, m.ReceivedFrom)
 }
 
-// SendRPC notes this peer's PRUNEs.
+// SendRPC notes a queued RPC, and this peer's PRUNEs.
 func (y *tracer) SendRPC(rpc *pubsub.RPC, to peer.ID) {
+	y.addQueued(to, 1)
 	if prunes := rpc.GetControl().GetPrune(); len(prunes) > 0 {
 		y.noteBackoffs(to, prunes)
 		y.noteDenials(to, prunes)
 	}
 }
 
+// SendRPCCompleted notes that an RPC has left its queue.
+func (y *tracer) SendRPCCompleted(_ *pubsub.RPC, to peer.ID, _ time.Duration) { y.addQueued(to, -1) }
+
 // DropRPC counts.
 func (y *tracer) DropRPC(*pubsub.RPC, peer.ID) { y.unsent.Add(1) }
 
 // The rest of pubsub.RawTracer is not counted.
 
-func (y *tracer) Join(string)                                          {}
-func (y *tracer) Leave(string)                                         {}
-func (y *tracer) ThrottlePeer(peer.ID)                                 {}
-func (y *tracer) UndeliverableMessage(*pubsub.Message)                 {}
-func (y *tracer) RecvRPC(*pubsub.RPC)                                  {}
-func (y *tracer) SendRPCCompleted(*pubsub.RPC, peer.ID, time.Duration) {}
+func (y *tracer) Join(string)                          {}
+func (y *tracer) Leave(string)                         {}
+func (y *tracer) ThrottlePeer(peer.ID)                 {}
+func (y *tracer) UndeliverableMessage(*pubsub.Message) {}
+func (y *tracer) RecvRPC(*pubsub.RPC)                  {}
