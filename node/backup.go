@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/p2pnode/p2pnode/crdt/replica"
 	"github.com/p2pnode/p2pnode/node/internal/backup"
 	"github.com/p2pnode/p2pnode/node/internal/store/repo"
 )
@@ -74,6 +75,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, have []SavedSegment) err
 }
 
 // IsBackup reports whether dir is a backup. Open permanently turns it into a repo, unless Options.ReadOnly is set.
+// Either way its tickets are paused, as after Restore.
 func IsBackup(dir string) bool { return repo.IsBackup(dir) }
 
 // reportBackupDecay marks a backup as suspect if opening it has met bad bytes, so that its next run repairs
@@ -84,20 +86,33 @@ func (n *Node) reportBackupDecay() {
 	}
 }
 
-// distrustMixed keeps an interrupted backup, or a repo that was copied over another, from serving private blocks. Its
-// state cannot know of later shares, nor of later withdrawals.
-func (n *Node) distrustMixed(ctx context.Context) error {
-	if n.disk == nil || !n.folder.Mixed() {
+// distrustOutdated treats a backup, or a repo that was copied over another, as Restore does: its state cannot know of
+// later withdrawals and removals. A mixed one cannot know which of its blocks are private either.
+func (n *Node) distrustOutdated(ctx context.Context) error {
+	if n.folder == nil {
+		return nil
+	}
+	if !n.folder.Mixed() && !n.folder.WasBackup() && !repo.IsBackup(n.dir) {
 		return nil
 	}
 
-	paused, err := n.shares.PauseAll(ctx, n.takesWrites())
+	save := n.takesWrites()
+	if save {
+		if err := replica.NoteRestored(ctx, n.state); err != nil {
+			return err
+		}
+	}
+	paused, err := n.shares.PauseAll(ctx, save)
 	if err != nil {
-		return fmt.Errorf("pause the tickets of a repo that was copied over another: %w", err)
+		return fmt.Errorf("pause the tickets of a backup or copy: %w", err)
 	}
-	if paused > 0 {
-		n.log.Warn("this repo was copied over another, so its tickets are paused; end the withdrawn ones with p2pnode shares rm, "+
-			"and then run p2pnode shares resume --all", "shares", paused)
+	if paused > 0 && !n.readOnly { // those commands would turn a backup that is only read into a repo
+		n.log.Warn("this repo stems from a backup or was copied over another, so its tickets are paused; end the withdrawn ones with "+
+			"p2pnode shares rm, and then run p2pnode shares resume --all", "shares", paused)
 	}
-	return backup.HideStrays(ctx, n.folder, n.collector, n.access, n.takesWrites()) // last, since it ends Mixed
+
+	if n.disk == nil || !n.folder.Mixed() {
+		return nil
+	}
+	return backup.HideStrays(ctx, n.folder, n.collector, n.access, save) // last, since it ends Mixed
 }

@@ -157,6 +157,7 @@ func TestARollbackRevivesNoTicket(t *testing.T) {
 	dir, _, _ := repoWithPin(t)
 	n := online(t, node.Options{Repo: dir})
 	root := parsed(t, shared(t, n, []byte("salary"), node.ShareOptions{})).Root
+	public := addText(t, n, "poster", node.AddOptions{Share: &node.ShareOptions{Public: true}})
 	listen, _, _ := strings.Cut(n.Addrs()[0], "/p2p/")
 	text := must.Get(n.Ticket(ctx, root))
 	must.Succeed(t, n.Close())
@@ -172,6 +173,9 @@ func TestARollbackRevivesNoTicket(t *testing.T) {
 	guest := online(t, node.Options{})
 	if _, err := receive(t, guest, text); !errors.Is(err, node.ErrPaused) {
 		t.Errorf("fetch by the withdrawn ticket: got %v, want ErrPaused", err)
+	}
+	if isPublic(t, n, public) {
+		t.Error("the paused public share is served")
 	}
 	must.Succeed(t, n.ResumeShare(ctx, root))
 	mustReceive(t, guest, text, []byte("salary"))

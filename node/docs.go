@@ -57,14 +57,6 @@ func (n *Node) prepareDocs(k crypto.PrivKey, o Options) {
 	n.docs, n.closers = d, append(n.closers, d.close)
 }
 
-// distrustMembers makes the private documents unconfirmed if the repo was a backup, or was copied over another.
-func (n *Node) distrustMembers(ctx context.Context) error {
-	if n.folder == nil || !n.takesWrites() || (!n.folder.WasBackup() && !n.folder.Mixed()) {
-		return nil
-	}
-	return replica.NoteRestored(ctx, n.state)
-}
-
 // countRestored counts the documents and workspaces that are unconfirmed since a restore. It leaves out unreadable ones.
 func (n *Node) countRestored(ctx context.Context) (count int) {
 	docs, err := n.Docs()

@@ -141,11 +141,8 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.openPeerScores(ctx); err != nil {
 		return nil, err
 	}
-	if err := n.distrustMembers(ctx); err != nil { // before the next call ends Mixed
-		return nil, err
-	}
 	n.provider = dht.NewPromises(n.state) // until the DHT takes over; a change of roots withdraws records
-	if err := n.distrustMixed(ctx); err != nil {
+	if err := n.distrustOutdated(ctx); err != nil {
 		return nil, err
 	}
 	if err := n.startCollector(ctx); err != nil {

@@ -86,3 +86,43 @@ func TestFollowerOutlastsThePause(t *testing.T) {
 	publishText(t, n, "two", node.ShareOptions{})
 	f.await("two")
 }
+
+// A backup that serves as the repo knows of later withdrawals no more than a restored one.
+func TestABackupAsARepoRevivesNoTicket(t *testing.T) {
+	t.Parallel()
+	ctx, backup := t.Context(), t.TempDir()
+	lost := unrelayed(t, node.Options{Repo: t.TempDir()})
+	text := shared(t, lost, []byte("salary"), node.ShareOptions{})
+	public := addText(t, lost, "poster", node.AddOptions{Share: &node.ShareOptions{Public: true}})
+	listen, _, _ := strings.Cut(lost.Addrs()[0], "/p2p/")
+	backUp(t, lost, backup)
+	must.Succeed(t, lost.Close())
+
+	open := func(readOnly bool) *node.Node {
+		n := must.Get(node.Open(ctx, node.Options{Repo: backup, ReadOnly: readOnly, Network: "test", Listen: []string{listen}, NoMDNS: true, NoNATTraversal: true}))
+		t.Cleanup(func() { n.Close() })
+		return n
+	}
+	for start, readOnly := range []bool{true, false, false} {
+		n := open(readOnly)
+		if _, err := receive(t, unrelayed(t, node.Options{}), text); !errors.Is(err, node.ErrPaused) {
+			t.Errorf("start %d: fetch by the ticket: got %v, want ErrPaused", start, err)
+		}
+		if tickets := must.Get(n.Tickets(ctx, public)); !tickets[0].Paused || isPublic(t, n, public) {
+			t.Errorf("start %d: the public share is not paused: %+v", start, tickets)
+		}
+		mustReceive(t, n, text, []byte("salary"))      // the owner still reads
+		if err := n.Close(); err != nil && !readOnly { // a read-only node cannot save its routing table
+			t.Fatal(err)
+		}
+	}
+
+	n := open(false)
+	must.Get(n.ResumeTicket(ctx, text))
+	must.Succeed(t, n.ResumeShare(ctx, public), n.Close())
+	n = open(false)
+	mustReceive(t, unrelayed(t, node.Options{}), text, []byte("salary"))
+	if !isPublic(t, n, public) {
+		t.Error("the resumed public share is hidden")
+	}
+}

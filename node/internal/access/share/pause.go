@@ -10,7 +10,8 @@ import (
 )
 
 // A backup cannot know which of its tickets were withdrawn after it was made. So a ticket that a restore adds, or that a
-// rollback brings back, is paused: it keeps its share's blocks, and can expire or be withdrawn, but lets nobody read until the owner resumes it.
+// rollback or a backup in use as a repo brings back, is paused: it keeps its share's blocks, and can expire or be
+// withdrawn, but lets nobody read until the owner resumes it.
 
 // Paused reports whether any of the share's tickets is paused.
 func (s Share) Paused() bool { return slices.ContainsFunc(s.Tickets, isPaused) }
@@ -27,30 +28,44 @@ func (s *Set) asRestored(ctx context.Context, x Share) Share {
 	return x
 }
 
-// PauseAll pauses every ticket, and returns how many shares it has changed. Unless save is true, the records stay as they
-// are, and only Options.Changed hears of it.
+// PauseAll pauses every ticket, and returns how many shares it has changed. It precedes all use of the Set. Unless save
+// is true, the records stay as they are, and the pause lasts as long as the Set.
 func (s *Set) PauseAll(ctx context.Context, save bool) (changed int, _ error) {
-	s.changing.Lock()
-	defer s.changing.Unlock()
-	for _, r := range s.ledger.Legible(ctx) {
-		old := r.share()
-		x := s.withValidTickets(old)
-		if !slices.ContainsFunc(x.Tickets, func(t Ticket) bool { return !t.Paused }) {
-			continue
-		}
-
-		x.Tickets = slices.Clone(x.Tickets)
-		for i := range x.Tickets {
-			x.Tickets[i].Paused = true
+	working := slices.DeleteFunc(s.Legible(ctx), func(x Share) bool { return len(x.without(isPaused).Tickets) == 0 })
+	s.allPaused = !save
+	for _, x := range working {
+		// Nothing but a label hides the blocks of a public share. One that cannot be saved counts all the same.
+		if !slices.ContainsFunc(x.Tickets, Ticket.keepsPrivate) {
+			if err := s.o.Protect(ctx, x.Content()); err != nil && save {
+				return changed, err
+			}
 		}
 		if !save {
-			s.o.Changed(x)
-		} else if err := s.write(ctx, old, x); err != nil {
+			s.o.Changed(x.asPaused())
+		} else if err := s.savePause(ctx, x); err != nil {
 			return changed, err
 		}
 		changed++
 	}
 	return changed, nil
+}
+
+func (s *Set) savePause(ctx context.Context, x Share) error {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	old, err := s.stored(ctx, x.Cid)
+	if err != nil {
+		return err
+	}
+	return s.write(ctx, old, x.asPaused())
+}
+
+func (s Share) asPaused() Share {
+	s.Tickets = slices.Clone(s.Tickets)
+	for i := range s.Tickets {
+		s.Tickets[i].Paused = true
+	}
+	return s
 }
 
 // Resume ends the pause of all tickets of a share, and returns the share.

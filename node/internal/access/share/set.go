@@ -69,6 +69,7 @@ type Set struct {
 	o         Options
 	overdue   []cid.Cid     // at Open: see Watch
 	issued    chan struct{} // a token when the next expiry may have changed
+	allPaused bool          // whatever the records say: see PauseAll
 
 	publishing sync.Mutex // held across Publish
 	versions   sync.Map   // the live shares by their keys; written with changing held
@@ -108,6 +109,9 @@ func Open(ctx context.Context, o Options) (_ *Set, err error) {
 
 // withValidTickets returns a share without the tickets that have expired or were withdrawn.
 func (s *Set) withValidTickets(x Share) Share {
+	if s.allPaused {
+		x = x.asPaused()
+	}
 	now := time.Now()
 	return x.without(func(t Ticket) bool { return t.expired(now) || s.Withdrawn(t.Secret) })
 }
