@@ -62,10 +62,13 @@ func (d *Doc) onConfirmation(ctx context.Context, action string, f func(*confirm
 	return s, nil
 }
 
-// NoteRestored makes all private documents in a store unconfirmed. Call it before [Open] if the store has been put back from
-// a backup as a whole. [Replica.Restore] needs no such call.
+// NoteRestored makes all private documents in a store unconfirmed, and cancels the unused tickets of all documents. Call it
+// before [Open] if the store has been put back from a backup as a whole. [Replica.Restore] needs no such call.
 func NoteRestored(ctx context.Context, datastore ds.Batching) error {
 	s := store.New(datastore, slog.New(slog.DiscardHandler))
+	if err := s.CancelOffers(ctx); err != nil {
+		return err
+	}
 	private, err := s.Private(ctx)
 	if err != nil {
 		return err

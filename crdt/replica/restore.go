@@ -14,6 +14,7 @@ type RestoreOptions struct {
 	// Name is the local name for a new document; "" for none.
 	Name string
 	// Tickets also copies the tickets that the other replica has issued or not redeemed yet. They belong to its key.
+	// An issued one that is unused arrives cancelled, since it may have been used or withdrawn after a backup.
 	Tickets bool
 	// Cloned says that this device takes over the other replica's key, which a recovery then cannot shut out.
 	Cloned bool

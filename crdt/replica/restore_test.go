@@ -45,33 +45,80 @@ func TestRestoreKeepsSavedVersions(t *testing.T) {
 	})
 }
 
-func TestRestoreKeepsTickets(t *testing.T) {
+// A ticket that a backup has as unused may have been used or withdrawn since.
+func TestRestoreRevivesNoTicket(t *testing.T) {
+	ways := map[string]func(l *lab, old *person, d *replica.Doc) *person{
+		"Restore": func(l *lab, old *person, d *replica.Doc) *person {
+			from := must.Get(alone(l.t, 1, old.store).Open(l.ctx, d.ID().String()))
+			issuer := l.person(1, replica.Options{})
+			for range 2 {
+				must.Get(issuer.Restore(l.ctx, from, replica.RestoreOptions{Tickets: true}))
+			}
+			return issuer
+		},
+		"NoteRestored": func(l *lab, old *person, _ *replica.Doc) *person {
+			must.Succeed(l.t, replica.NoteRestored(l.ctx, old.store))
+			return l.person(1, replica.Options{Store: old.store})
+		},
+	}
+	for name, restore := range ways {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(l *lab) {
+				old, member := l.person(1, replica.Options{}), l.person(2, replica.Options{})
+				d := old.create("")
+				used, unused := must.Get(d.Share(l.ctx, commit.Write)), must.Get(d.Share(l.ctx, commit.Write))
+				must.Get(member.Join(l.ctx, used, ""))
+				old.stop()
+				old.host.Close()
+				member.stop()
+				member.host.Close()
+
+				issuer := restore(l, old, d)
+				used.Peer.Addrs, unused.Peer.Addrs = issuer.host.Addrs(), issuer.host.Addrs()
+				stranger := l.person(3, replica.Options{})
+				for _, ticket := range []replica.Ticket{used, unused} {
+					if _, err := stranger.Join(l.ctx, ticket, ""); !errors.Is(err, replica.ErrRedeemed) {
+						l.t.Errorf("a stranger joins: got %v, want ErrRedeemed", err)
+					}
+				}
+				if _, err := l.person(2, replica.Options{}).Join(l.ctx, used, ""); err != nil {
+					l.t.Errorf("the member repeats its join: %v", err)
+				}
+			})
+		})
+	}
+}
+
+func TestRestoreCopiesTicketsOnRequest(t *testing.T) {
 	inLab(t, func(l *lab) {
 		old := l.person(1, replica.Options{})
 		d := old.create("")
-		ticket, err := d.Share(l.ctx, commit.Write)
-		if err != nil {
-			t.Fatal(err)
-		}
-		old.stop()
-		old.host.Close()
-		d, err = alone(l.t, 1, old.store).Open(l.ctx, d.ID().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		issuer := l.person(1, replica.Options{})
-		ticket.Peer.Addrs = issuer.host.Addrs()
-		for i, step := range []struct {
+		ticket := must.Get(d.Share(l.ctx, commit.Write))
+		must.Get(l.person(2, replica.Options{}).Join(l.ctx, ticket, ""))
+
+		to := alone(l.t, 1, memory())
+		for _, step := range []struct {
 			tickets bool
 			want    error
-		}{{false, replica.ErrRedeemed}, {true, nil}, {true, replica.ErrRedeemed}} {
-			if _, err := issuer.Restore(l.ctx, d, replica.RestoreOptions{Tickets: step.tickets}); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := l.person(byte(2+i), replica.Options{}).Join(l.ctx, ticket, ""); !errors.Is(err, step.want) {
-				t.Errorf("join %d: got %v, want %v", i, err, step.want)
+		}{{false, replica.ErrTicket}, {true, replica.ErrRedeemed}} {
+			must.Get(to.Restore(l.ctx, d, replica.RestoreOptions{Tickets: step.tickets}))
+			if err := to.Withdraw(l.ctx, ticket); !errors.Is(err, step.want) {
+				l.t.Errorf("withdraw with Tickets %v: got %v, want %v", step.tickets, err, step.want)
 			}
 		}
+		to.Close()
+	})
+}
+
+func TestRestoreCancelsNoTicketThatIsHere(t *testing.T) {
+	inLab(t, func(l *lab) {
+		issuer, backup := l.person(1, replica.Options{}), alone(l.t, 1, memory())
+		d := issuer.create("")
+		ticket := must.Get(d.Share(l.ctx, commit.Write))
+		saved := must.Get(backup.Restore(l.ctx, d, replica.RestoreOptions{Tickets: true}))
+		must.Get(issuer.Restore(l.ctx, saved, replica.RestoreOptions{Tickets: true}))
+		backup.Close()
+		must.Get(l.person(2, replica.Options{}).Join(l.ctx, ticket, ""))
 	})
 }
 

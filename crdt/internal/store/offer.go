@@ -62,6 +62,12 @@ func (s *Store) Offer(ctx context.Context, doc commit.ID, secret [32]byte) (Offe
 	if err != nil {
 		return Offer{}, fmt.Errorf("read ticket of %s: %w", doc, err)
 	}
+	o, err := decodeOffer(b)
+	o.Secret = secret
+	return o, err
+}
+
+func decodeOffer(b []byte) (Offer, error) {
 	var revocations uint32
 	if n := len(b) - 4; n == 9 || n == 9+len(commit.Author{}) {
 		b, revocations = b[:n], binary.BigEndian.Uint32(b[n:])
@@ -69,7 +75,7 @@ func (s *Store) Offer(ctx context.Context, doc commit.ID, secret [32]byte) (Offe
 	if len(b) != 9 && len(b) != 9+len(commit.Author{}) {
 		return Offer{}, fmt.Errorf("decode ticket: %w", ErrDamaged)
 	}
-	o := Offer{Secret: secret, Role: commit.Role(b[0]), Expires: time.Unix(int64(binary.BigEndian.Uint64(b[1:])), 0), Revocations: revocations}
+	o := Offer{Role: commit.Role(b[0]), Expires: time.Unix(int64(binary.BigEndian.Uint64(b[1:])), 0), Revocations: revocations}
 	if len(b) > 9 {
 		o.RedeemedBy = (*commit.Author)(b[9:])
 	}
@@ -82,8 +88,10 @@ type Held struct {
 	Ticket string      // "" once the issuer has refused it
 }
 
+const heldName = "held"
+
 // heldKey is among the keys of offers, so that Purge removes it with them.
-func heldKey(doc commit.ID) ds.Key { return key(ticketsPrefix, doc.String(), "held") }
+func heldKey(doc commit.ID) ds.Key { return key(ticketsPrefix, doc.String(), heldName) }
 
 // SetHeld writes a document's held ticket: the role (1 byte), then the text. Nil removes it.
 func (s *Store) SetHeld(ctx context.Context, doc commit.ID, h *Held) (err error) {
