@@ -23,7 +23,7 @@ func docAttachCommands(a *app) []*cobra.Command {
 
 func docAttachCommand(a *app) *cobra.Command {
 	var name string
-	cmd := a.docAt(env.Writes(), "attach NAME /PATH FILE", "Encrypt a file and attach it to a private document", cobra.ExactArgs(3),
+	cmd := a.docAt(env.Stores(), "attach NAME /PATH FILE", "Encrypt a file and attach it to a private document", cobra.ExactArgs(3),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			m := a.StartMeter("attach")
 			defer m.End()

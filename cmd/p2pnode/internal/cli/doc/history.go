@@ -180,6 +180,7 @@ func docImportCommand(a *app) *cobra.Command {
 		"input. If the document already exists, the missing commits are merged into it. A damaged or\n" +
 		"incomplete history is rejected. The attachments are stored afterwards: if one is damaged, the\n" +
 		"command fails, but the document stays."
+	cmd.Annotations = env.Stores()
 	return cmd
 }
 

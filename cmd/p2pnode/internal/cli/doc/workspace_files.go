@@ -13,7 +13,7 @@ import (
 
 func docCopyCommand(a *app) *cobra.Command {
 	var card string
-	cmd := a.docAt(env.Writes(), "copy NAME NEW", "Copy a document with its attachments into or out of a workspace", cobra.ExactArgs(2),
+	cmd := a.docAt(env.Stores(), "copy NAME NEW", "Copy a document with its attachments into or out of a workspace", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			workspace, name, isPage := strings.Cut(args[1], "/")
 			switch hasCard := cmd.Flags().Changed("recovery"); {
@@ -75,7 +75,7 @@ func partialExport(missing []control.MissingPart) error {
 }
 
 func workspaceImportCommand(a *app) *cobra.Command {
-	cmd := a.docAt(env.Writes(), "import WORKSPACE FOLDER", "Add the documents of an exported folder, and print each: ID, name", cobra.ExactArgs(2),
+	cmd := a.docAt(env.Stores(), "import WORKSPACE FOLDER", "Add the documents of an exported folder, and print each: ID, name", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			imported, err := b.ImportWorkspace(cmd.Context(), args[0], args[1])
 			if err != nil {

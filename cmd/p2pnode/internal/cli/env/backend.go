@@ -62,7 +62,11 @@ func (a *Env) Open(ctx context.Context) (*Backend, error) {
 	if !errors.Is(err, control.ErrNoDaemon) {
 		return nil, err
 	}
-	return a.openDenying(ctx, a.keeperSettings(node.Options{Repo: dir, Offline: true, ReadOnly: a.ReadsBackup(dir), StorageMax: a.StorageMax(dir)}))
+	limit, err := a.StorageMax(dir)
+	if err != nil {
+		return nil, err
+	}
+	return a.openDenying(ctx, a.keeperSettings(node.Options{Repo: dir, Offline: true, ReadOnly: a.ReadsBackup(dir), StorageMax: limit}))
 }
 
 // OpenLocal opens the repo itself.
@@ -174,15 +178,18 @@ func (a *Env) openDenying(ctx context.Context, o node.Options) (*Backend, error)
 	return b, nil
 }
 
-// StorageMax returns the storage limit for commands that open the repo themselves. An invalid configuration does not
-// make them fail; they run without a limit.
-func (a *Env) StorageMax(dir string) int64 {
+// StorageMax returns the storage limit for commands that open the repo themselves. An invalid configuration fails
+// only those that declare [Stores], so that a typo never keeps a user from reading, saving or withdrawing content.
+func (a *Env) StorageMax(dir string) (int64, error) {
 	c, err := config.Load(dir)
-	if err != nil {
-		a.Note("ignoring the invalid configuration, including storage_max: %v", err)
-		return 0
+	switch {
+	case err == nil:
+		return c.StorageBytes(), nil
+	case a.command != nil && a.command.Annotations[effectKey] == stores:
+		return 0, err
 	}
-	return c.StorageBytes()
+	a.Note("ignoring the invalid configuration, including storage_max: %v", err)
+	return 0, nil
 }
 
 // keeperSettings adds the keeper's settings to the options of a node that a command opens itself, so that it reports

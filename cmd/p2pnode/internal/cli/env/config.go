@@ -8,7 +8,7 @@ import (
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 )
 
-// configOrDefault replaces an invalid configuration, of which StorageMax warns, by the default. A failure of the system
+// configOrDefault replaces an invalid configuration, which StorageMax has let pass, by the default. A failure of the system
 // is an error instead: the command would silently use another profile.
 func configOrDefault(dir string) (*config.Config, error) {
 	c, err := config.Load(dir)

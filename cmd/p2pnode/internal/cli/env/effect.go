@@ -22,6 +22,7 @@ const (
 const (
 	reads  = "reads"
 	writes = "writes"
+	stores = "stores"
 	serves = "serves"
 )
 
@@ -35,6 +36,10 @@ func Reads(unless ...string) Effect {
 func Writes(unless ...string) Effect {
 	return Effect{effectKey: writes, unlessKey: strings.Join(unless, " ")}
 }
+
+// Stores is Writes for a command that adds blocks. Their CIDs and their limit depend on the settings, so it does not open
+// a repo whose settings are invalid.
+func Stores() Effect { return Effect{effectKey: stores} }
 
 // Serves is Writes for a command that may serve peers until it is stopped. It outlives the reader of its log.
 func Serves() Effect { return Effect{effectKey: serves} }

@@ -56,7 +56,7 @@ func addCommand(a *app) *cobra.Command {
 			"With --in-place the repo records where the files are instead of copying them. The CIDs are the\n" +
 			"same. A file that is later changed or moved is no longer served; \"p2pnode pin add CID\" takes a copy.",
 		Args:        cobra.MinimumNArgs(1),
-		Annotations: env.Writes(),
+		Annotations: env.Stores(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			args, excluded, err := a.choose(args, o.ignore)
 			if err != nil {

@@ -54,7 +54,7 @@ func carImportCommand(a *app) *cobra.Command {
 		Long: "Store the blocks of CAR archives and pin their roots; - reads standard input. Roots are checked\n" +
 			"after the last archive, so pass all parts of a split archive in one command.",
 		Args:        cobra.MinimumNArgs(1),
-		Annotations: env.Writes(),
+		Annotations: env.Stores(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.WithMade(cmd.Context(), func(b *env.Backend) error { return a.carImport(cmd.Context(), b, args) })
 		},

@@ -36,7 +36,7 @@ func pinAddCommand(a *app) *cobra.Command {
 			"version. The content of a ticket stays private. A version that does not fit is not fetched:\n" +
 			"the pin waits for room, and \"p2pnode pin ls\" shows it as behind.",
 		Args:        cobra.MinimumNArgs(1),
-		Annotations: env.Writes(),
+		Annotations: env.Stores(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			if follow && withPrivate {
 				return env.Usage("use either --follow or --with-private: a later version could link to any private content")
@@ -92,7 +92,7 @@ func pinUpdateCommand(a *app) *cobra.Command {
 		Use:         "update CID REF",
 		Short:       "Replace a pin with a new version, fetching only the differences",
 		Args:        cobra.ExactArgs(2),
-		Annotations: env.Writes(),
+		Annotations: env.Stores(),
 		RunE: a.OnNode(func(ctx context.Context, b *env.Backend, args []string) error {
 			err := a.pin(func(progress func(control.Progress)) (control.Pin, error) {
 				content, err := a.contentOf(ctx, b, args[1])

@@ -48,7 +48,7 @@ func importKuboCommand(a *app) *cobra.Command {
 			"counterpart are named. In any other repo the content is merged, and the settings stay. Damaged\n" +
 			"blocks and incomplete pins are named, and the exit code is then 3.",
 		Args:        cobra.ExactArgs(1),
-		Annotations: env.Writes(),
+		Annotations: env.Stores(),
 		RunE:        func(cmd *cobra.Command, args []string) error { return explainKubo(k.run(cmd.Context(), args[0])) },
 	}
 	f := cmd.Flags()
@@ -115,7 +115,11 @@ func (k *kuboImport) run(ctx context.Context, source string) (err error) {
 }
 
 func (k *kuboImport) withNode(ctx context.Context, f func(*node.Node) error) error {
-	b, err := env.OpenLocal(ctx, node.Options{Repo: k.dir, Offline: true, StorageMax: k.StorageMax(k.dir)})
+	limit, err := k.StorageMax(k.dir)
+	if err != nil {
+		return err
+	}
+	b, err := env.OpenLocal(ctx, node.Options{Repo: k.dir, Offline: true, StorageMax: limit})
 	if err != nil {
 		return err
 	}
