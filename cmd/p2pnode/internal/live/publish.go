@@ -114,6 +114,7 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 		p.incomplete = append(p.incomplete, p.treePath(name))
 		p.warn("not updating %s: %v", name, err)
 	}
+	p.o.Watch.InPlace = p.o.Add.InPlace
 	p.o.Watch.OnPublishedSecret = func(name, advice string) { p.warn("still sharing %s, as earlier versions did: %s", name, advice) }
 	p.o.Watch.OnLookalike = p.noteLookalike
 	p.o.Watch.CheckFollowed = p.checkFollowed

@@ -50,9 +50,36 @@ func TestPublishedSecretsStay(t *testing.T) {
 		t.Errorf("%d of 3 secrets are named in:\n%s", got, &warnings)
 	}
 
+	// A changed password must not follow the old one.
+	s.write(".env", "a new password")
+	s.write(".git/config", "a new token")
+	s.write(".git/ORIG_HEAD", "a new commit")
+	s.wantNoVersion()
+
 	s.options.Watch.Ignore.Exclude = []string{"deploy"}
 	s.restart()
 	s.wantPaths(".env .git/config page")
+
+	s.options.Watch.Ignore.Exclude = []string{"!.env"}
+	s.restart()
+	s.wantVersion(counts{files: 3, hashed: 1})
+
+	s.options.Watch.Ignore.Exclude = []string{"config"}
+	s.restart()
+	s.wantPaths(".env page")
+}
+
+// Without a copy of the published bytes, a version that kept them could not be fetched.
+func TestPublishedSecretsInPlaceAreUpdated(t *testing.T) {
+	s := newSource(t, "page", ".env")
+	s.options.Add.InPlace, s.options.Watch.Ignore.Exclude = true, []string{"!.env"}
+	s.restart()
+	s.wantVersion(counts{files: 2, hashed: 2})
+
+	s.options.Watch.Ignore.Exclude, s.options.ResetExcludes = nil, true
+	s.restart()
+	s.write(".env", "a new password")
+	s.wantVersion(counts{files: 2, hashed: 1})
 }
 
 func TestChangeOfANeededModeIsAVersion(t *testing.T) {

@@ -39,6 +39,8 @@ type Watch struct {
 	OnPublishedSecret func(name, advice string)
 	// CheckFollowed, unless nil, may refuse a folder that a follower writes. The folder then counts as unreadable.
 	CheckFollowed func(mirror.Subscription) error
+	// InPlace says that the node stores no copy of the files.
+	InPlace bool
 	// AllowDeletes accepts the loss of a disk below the folder.
 	AllowDeletes bool
 	// Events lets a scan skip folders without change events. Call its Forget before a scan whose last version did not
@@ -281,30 +283,24 @@ func (w *Watch) checkFollowed(dir string) error {
 	return w.CheckFollowed(s)
 }
 
-// updatesSecret reports a secret that the user has not named, and whether its changes are published all the same. They
-// are if the last version has it and its name is the reason, so it was no less a secret then. A key may be new in its file.
-func (w *Watch) updatesSecret(path string, info fs.FileInfo, secret Secret, last *Node) bool {
-	if last == nil {
-		w.OnLeftOut(path, secret.leftOutFor(info.Name()))
-		return false
+// withhold is the result of entry for a secret that the user has not named. One that the last version has stays as it is
+// there, unless it has an excluded file: followers would delete it otherwise, and a change may be a new password.
+func (w *Watch) withhold(path string, info fs.FileInfo, secret Secret, last *Node, rules lazyRules) (*Node, error) {
+	if last != nil && !hasExcluded(last, rules) {
+		w.OnPublishedSecret(path, string(secret)+", so its changes are not published; to include them: --exclude '!"+asPattern(info.Name())+"'"+removalOf(info))
+		return last, nil
 	}
 
-	pattern := asPattern(info.Name())
-	remove := "; to remove it, also at the followers: --exclude '" + pattern + "'"
+	w.OnLeftOut(path, secret.leftOutFor(info.Name()))
 	if secretByEntry(info) == "" {
-		w.OnPublishedSecret(path, string(secret)+", so its changes are not published; to include them: --exclude '!"+pattern+"'"+remove)
-		return false
-	}
-	w.OnPublishedSecret(path, string(secret)+remove)
-	return true
-}
-
-// withhold is the result of entry for a secret whose present state is not published.
-func withhold(info fs.FileInfo, last *Node) (*Node, error) {
-	if last == nil && secretByEntry(info) == "" {
 		return nil, errWithheld
 	}
-	return last, nil
+	return nil, nil
+}
+
+// removalOf says how to take a published secret out of a share.
+func removalOf(info fs.FileInfo) string {
+	return "; to remove it, also at the followers: --exclude '" + asPattern(info.Name()) + "'"
 }
 
 // entry scans one path. It returns last for an unchanged file, and nil for a path that is left out.
@@ -340,8 +336,12 @@ func (w *Watch) entry(ctx context.Context, path string, last *Node, above lazyRu
 		if err != nil {
 			return nil, err
 		}
-		if !rules.Names(info.Name(), info.IsDir()) && !w.updatesSecret(path, info, secret, last) {
-			return withhold(info, last)
+		switch {
+		case rules.Names(info.Name(), info.IsDir()):
+		case w.InPlace && last != nil && secretByEntry(info) != "": // no new follower could fetch the last version
+			w.OnPublishedSecret(path, string(secret)+", and --in-place publishes its changes"+removalOf(info))
+		default:
+			return w.withhold(path, info, secret, last, above)
 		}
 	}
 	if isUnchanged && !last.IsDir {
