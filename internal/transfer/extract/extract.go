@@ -42,8 +42,7 @@ const (
 // of a mirror all embed this type, so a new field reaches the planner and the writer without being copied. A flag that
 // changes which blocks are fetched must also reach assemble.Options.
 type Flags struct {
-	// Symlinks also makes a link that is the whole download, and those of a Revision. Other links are made without
-	// it. None leads outside the target.
+	// Symlinks also makes a link that is the whole download. Other links are made without it. None leads outside the target.
 	Symlinks bool `json:"symlinks,omitzero"`
 	// SeedExisting lets the node serve the blocks that it takes from the user's own files.
 	SeedExisting bool `json:"seed_existing,omitzero"`

@@ -128,15 +128,12 @@ func plan(tree []assemble.Entry, lone string, d view, o Options, notes *Result) 
 			s.At = path.Join(parent.At, d.spelled(parent.At, treePath))
 		}
 
-		// Omit the links that are unwanted, lead outside the target, or cannot exist on the volume.
+		// Omit the links that lead outside the target, or cannot exist on the volume.
 		if s.Type == unixfs.TypeSymlink && !o.Compare && !staysInside(treePath, string(s.Target)) {
 			s.Entry = straightened(s.Entry, folders())
 		}
 		switch {
 		case s.At == "" || s.Type != unixfs.TypeSymlink || o.Compare:
-		case o.Existing == shelve && !o.Symlinks:
-			s.At = ""
-			notes.Skipped++
 		case !staysInside(treePath, string(s.Target)):
 			notes.skipOutside(s.At)
 			s.At = ""

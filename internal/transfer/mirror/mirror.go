@@ -133,8 +133,10 @@ func Open(dir string, o Options) (_ *Mirror, err error) {
 		m.index.Folder = m.dir
 	}
 
-	// Clear the CIDs of the entries that the next update must not skip. Other options affect all of them.
-	if basis := fmt.Sprint(o.Basis, o.NoDelete, o.Symlinks); m.index.Basis != basis {
+	// Clear the CIDs of the entries that the next update must not skip. Other options affect all of them. An earlier
+	// release may have skipped the links, and its basis says so.
+	const hasLinks = true
+	if basis := fmt.Sprint(o.Basis, o.NoDelete, hasLinks); m.index.Basis != basis {
 		m.index.Basis = basis
 		for _, e := range m.index.Entries {
 			e.Cid = ""

@@ -26,8 +26,6 @@ func TestMirrorFollowsNoLink(t *testing.T) {
 
 func TestMirrorLinksReplaceFiles(t *testing.T) {
 	f := newFollower(t)
-	f.o.Symlinks = true
-	f.restart()
 	f.sync(transfertest.TreeOf("a=1 d/b=2"))
 	transfertest.Put(f.out, "a", "X")
 	transfertest.Put(f.out, "mine/b", "2")

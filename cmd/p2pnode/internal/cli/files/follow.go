@@ -86,7 +86,8 @@ func followCommand(a *app) *cobra.Command {
 	f.Var((*env.SizeFlag)(&o.TrashMax), "trash-max", "limit of the trash, such as 2GB; 0 keeps none (default: the folders of a disk share a tenth of it)")
 	f.BoolVar(&o.Nested, "allow-nested", false, "begin although DIR overlaps a published or followed folder")
 	f.StringVar(&o.Exec, "exec", "", "run this shell `command` after each new version, until it succeeds")
-	downloadFlags(f, &o.Flags, "create symbolic links that stay inside DIR (default: skip all links)")
+	downloadFlags(f, &o.Flags)
+	_ = f.MarkHidden("symlinks") // REF is a folder, so it has no effect; scripts may pass it
 	o.route.RegisterPortMapping(f)
 	return cmd
 }

@@ -124,15 +124,15 @@ func getCommand(a *app) *cobra.Command {
 	f.StringArrayVar(&o.seeds, "seed", nil, "take bytes from the older version at this `path`, whose content the sender may learn; repeatable")
 	f.StringArrayVar(&o.Only.Patterns, "only", nil, "download only paths that match a .gitignore-style `pattern`, such as '*.pdf'; repeatable")
 	f.BoolVar(&o.delete, "delete", false, "move the files that this sender has delivered to OUT, and that REF lacks, to a trash")
-	downloadFlags(f, &o.Flags, "if REF itself is a symbolic link, create it")
+	downloadFlags(f, &o.Flags)
 	env.TimeoutFlag(f, &o.Timeout)
 	o.route.RegisterPortMapping(f)
 	return cmd
 }
 
-// downloadFlags declares the flags that get and follow share. symlinks is the command's help for that flag.
-func downloadFlags(f *pflag.FlagSet, o *extract.Flags, symlinks string) {
-	f.BoolVar(&o.Symlinks, "symlinks", false, symlinks)
+// downloadFlags declares the flags that get and follow share.
+func downloadFlags(f *pflag.FlagSet, o *extract.Flags) {
+	f.BoolVar(&o.Symlinks, "symlinks", false, "if REF itself is a symbolic link, create it")
 	f.BoolVar(&o.SeedExisting, "seed-existing", false, "also serve the blocks that come from your own files at the destination")
 }
 
@@ -263,9 +263,6 @@ func (a *app) noteSkipped(done extract.Result) {
 		}
 		a.Warn("skipped %s pointing outside the destination: %s; the sender can send the targets with --dereference",
 			env.Count(len(links), "symbolic link"), named)
-	}
-	if links := done.Skipped - len(done.Unlinked) - len(done.Outside); links > 0 { // only a follower skips others
-		a.Note("skipped %s; use --symlinks to create links that stay inside the destination", env.Count(links, "symbolic link"))
 	}
 	if done.Parts > 0 {
 		a.Note("skipped %s left by another get", env.Count(done.Parts, "partial file"))
