@@ -259,8 +259,8 @@ func docReapplyCommand(a *app) *cobra.Command {
 		"this command an owner makes its removals again, and repeats the edits that were void before an upgrade.\n" +
 		"--key-file opens edits whose key no writer has. The lost device stays removed, and its invitations are only\n" +
 		"listed. A workspace stands for all its documents.\n\n" +
-		"After a theft, review the void commits in \"p2pnode doc log\" first. To reject them, repeat\n" +
-		"\"p2pnode doc recover\" with --lost and --cut."
+		"After a theft, first find your own last commit in \"p2pnode doc log\", by its author and time. To reject\n" +
+		"the lost device's later work, repeat \"p2pnode doc recover\" with --lost DEVICE and --cut COMMIT."
 	cmd.Flags().StringVar(&file, "key-file", "", "open work that only keepers or readers had with the recovery key in this `FILE` (- for standard input)")
 	return cmd
 }
