@@ -8,7 +8,8 @@ import (
 
 // Undo reverts the author's latest commit that is not yet undone, in a new open commit that the
 // caller must seal. Later edits by others stay, and no change is reverted twice. An undone
-// commit counts as never made, so several authors can undo in any order.
+// commit counts as never made, so several authors can undo in any order, and an item that it
+// has inserted disappears with their edits of it.
 //
 //   - Its insertions in a text or list are hidden. The elements that it alone deleted show again,
 //     with their marks and cursors.

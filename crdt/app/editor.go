@@ -42,7 +42,8 @@ func (e *Editor[T]) Update(ctx context.Context, f func(*T) error) (Version, erro
 	return e.Edit(ctx, "", f)
 }
 
-// Undo reverts the editor's latest group of edits. Those of other editors and members stay.
+// Undo reverts the editor's latest group of edits. Those of other editors and members stay, but an item whose insertion
+// is undone disappears with their edits of it. Redo brings back both.
 func (e *Editor[T]) Undo(ctx context.Context) (Version, error) {
 	v, err := e.undoer.Undo(ctx)
 	return Version(v), err
