@@ -43,7 +43,7 @@ type assembled struct {
 	Unsuitable string         `json:"unsuitable,omitempty"` // the text of an assemble.ErrUnsuitable
 	Round      assemble.Round `json:"round,omitzero"`
 	Same       []bool         `json:"same,omitempty"`
-	Fetched    int64          `json:"fetched,omitempty"` // bytes from the network so far
+	Fetched    int64          `json:"fetched,omitempty"` // bytes of the blocks fetched so far
 }
 
 // someEntries is an item of a step.

@@ -53,6 +53,7 @@ func (t *Tree) Total() int64 {
 func (t *Tree) Cid() string { return t.Data.resp.Header.Get(cidHeader) }
 
 // Fetched returns the bytes of the blocks that the node has received for the tree, once Next has returned io.EOF.
+// A block counts in full even if only its differences have travelled.
 func (t *Tree) Fetched() int64 {
 	n, _ := strconv.ParseInt(t.Data.resp.Trailer.Get(fetchedTrailer), 10, 64)
 	return n
@@ -96,7 +97,7 @@ const totalHeader = "P2pnode-Total"
 // cidHeader names the root of a tree.
 const cidHeader = "P2pnode-Cid"
 
-// fetchedTrailer counts the bytes that have come from the network.
+// fetchedTrailer sums the sizes of the blocks that were fetched.
 const fetchedTrailer = "P2pnode-Fetched"
 
 // Cat returns length bytes of a file from offset. A negative length reads to the end. A non-empty id lets Watch

@@ -58,7 +58,7 @@ type Progress interface {
 type Result struct {
 	extract.Result
 	Cid     string `json:"cid"`
-	Fetched int64  `json:"fetched"` // bytes of the blocks that have come from the network
+	Fetched int64  `json:"fetched"` // bytes of the fetched blocks, however little of them has travelled
 }
 
 // A download is a running Request.
