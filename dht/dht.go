@@ -79,7 +79,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/p2pnode/p2pnode/dht/internal/addrbook"
@@ -249,20 +248,22 @@ func (d *DHT) Run(ctx context.Context) error {
 	defer d.started.Set()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var tasks errgroup.Group
+	var tasks sync.WaitGroup
 	for _, d := range slices.Backward(d.all()) { // the LAN DHT first, since lookups begin once d is open
 		c, err := d.open(ctx)
 		if err != nil {
 			cancel()
-			return errors.Join(err, tasks.Wait())
+			tasks.Wait()
+			return err
 		}
-		tasks.Go(func() error { return d.serve(ctx, c) })
+		tasks.Go(func() { d.serve(ctx, c) })
 	}
 	d.started.Set()
 	if err := d.copyJournalToLAN(ctx); err != nil && ctx.Err() == nil {
 		d.log.Warn("provide on the LAN", "error", err)
 	}
-	return tasks.Wait()
+	tasks.Wait()
+	return nil
 }
 
 // open loads the saved state, starts kad-dht and opens the gate for lookups.
@@ -293,7 +294,7 @@ func (d *DHT) open(ctx context.Context) (*core, error) {
 }
 
 // serve runs the background tasks until ctx ends, and closes kad-dht.
-func (d *DHT) serve(ctx context.Context, c *core) error {
+func (d *DHT) serve(ctx context.Context, c *core) {
 	var tasks sync.WaitGroup
 	for _, task := range []func(context.Context, *core){
 		d.join, d.refresh, d.stayFindable, d.watchPeers, d.watchClock, d.saveTable, d.provideFresh, d.provideBacklog, d.sweep,
@@ -304,9 +305,10 @@ func (d *DHT) serve(ctx context.Context, c *core) error {
 	<-ctx.Done()
 	tasks.Wait()
 	d.gate.close()
-	err := c.Close()
+	if err := c.Close(); err != nil { // their providers send them again
+		d.log.Warn("save the last provider records", "error", err)
+	}
 	d.host.RemoveStreamHandler(d.network.protocol()) // kad-dht leaves its handler, which would read a closed store
-	return err
 }
 
 // start starts kad-dht with the routing table of the last run. A new peer enters the table only by answering a

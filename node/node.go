@@ -187,7 +187,7 @@ func (n *Node) start() {
 			if err != nil && ctx.Err() == nil {
 				n.log.Error("protocol stopped with an error", "protocol", t.name, "err", err)
 			}
-			return err
+			return opError(t.name, err)
 		})
 	}
 	n.stopDocs = n.startDocs()

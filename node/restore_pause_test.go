@@ -112,7 +112,7 @@ func TestABackupAsARepoRevivesNoTicket(t *testing.T) {
 			t.Errorf("start %d: the public share is not paused: %+v", start, tickets)
 		}
 		mustReceive(t, n, text, []byte("salary"))      // the owner still reads
-		if err := n.Close(); err != nil && !readOnly { // a read-only node cannot save its routing table
+		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
