@@ -89,6 +89,7 @@ func (db *DB) writeGroup() {
 	}
 	err := db.write(func(b *pebble.Batch) error {
 		for _, r := range group {
+			db.instance.cuts.count(r.changes)
 			if err := addChanges(b, r.changes); err != nil {
 				return err
 			}

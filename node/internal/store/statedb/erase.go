@@ -29,10 +29,13 @@ const erasePrefix = "!erase/"
 func (db *DB) Erase(prefixes []string) error {
 	return db.withTurn(func() error {
 		err := db.write(func(b *pebble.Batch) error {
-			for _, group := range byFolder(prefixes) {
+			for _, group := range grouped(prefixes) {
 				if err := db.instance.addErasure(b, group); err != nil {
 					return db.noteDamage(err)
 				}
+			}
+			if b.Empty() { // no table has the values any more, but an old log may
+				return b.Set([]byte(erasePrefix+erasePrefix), nil, nil)
 			}
 			return nil
 		})
@@ -43,27 +46,52 @@ func (db *DB) Erase(prefixes []string) error {
 	})
 }
 
-// byFolder groups the prefixes that differ only after their last slash, and sorts each group. Their tombstones lie in one
-// table, so a compaction for each would rewrite the same files.
-func byFolder(prefixes []string) map[string][]string {
-	groups := make(map[string][]string)
+// grouped returns sorted groups of prefixes that share a compaction. One for each prefix would rewrite the same files, and one
+// for a folder all of that. So a group has a folder's prefixes that agree in the first byte in which any of them differ.
+func grouped(prefixes []string) map[string][]string {
+	folders := make(map[string][]string)
 	for _, p := range slices.Sorted(slices.Values(prefixes)) {
 		folder, _ := path.Split(p)
 		folder = cmp.Or(folder, p)
-		groups[folder] = append(groups[folder], p)
+		folders[folder] = append(folders[folder], p)
+	}
+
+	groups := make(map[string][]string)
+	for _, list := range folders {
+		shared := commonPrefix(list[0], list[len(list)-1])
+		for _, p := range list {
+			start := p[:min(len(p), len(shared)+1)]
+			groups[start] = append(groups[start], p)
+		}
 	}
 	return groups
 }
 
-// addErasure adds the tombstones for a group of prefixes to a batch, and one key below erasePrefix. A prefix without keys
-// needs its tombstone too, which brings the tables of deleted values into the compaction.
+// addErasure adds the tombstones for a group of prefixes to a batch, and one key below erasePrefix. A prefix with only deleted
+// keys needs its tombstone too, which brings the tables of their values into the compaction.
 func (in *instance) addErasure(b *pebble.Batch, group []string) error {
 	shared := commonPrefix(group[0], group[len(group)-1])
+	if has, err := in.hasTrace([]byte(shared)); !has {
+		return err
+	}
 	ranges, err := in.rangesOf(shared, group)
 	for _, s := range ranges {
 		err = errors.Join(err, b.DeleteRange(s.start, s.end, nil))
 	}
 	return errors.Join(err, b.Set([]byte(erasePrefix+shared), nil, nil))
+}
+
+// hasTrace reports whether a table or a memtable has a key or a tombstone below a prefix. A deleted value never outlasts its
+// tombstone there.
+func (in *instance) hasTrace(prefix []byte) (bool, error) {
+	found := errors.New("found")
+	atKey := func(*pebble.InternalKey, pebble.LazyValue, pebble.IteratorLevel) error { return found }
+	atRange := func(_, _ []byte, _ pebble.SeqNum) error { return found }
+	err := in.pebble.ScanInternal(context.Background(), 0, prefix, failstop.PrefixEnd(prefix), atKey, atRange, nil, nil, nil)
+	if errors.Is(err, found) {
+		return true, nil
+	}
+	return false, err
 }
 
 func commonPrefix(a, b string) string {
@@ -165,6 +193,9 @@ func (in *instance) cutsAround(prefixes [][]byte) (cuts [][]byte, _ error) {
 		return nil, err
 	}
 	bottom := levels[len(levels)-1]
+	if len(bottom) > 1 { // each erasure rewrites the database's own keys twice
+		cuts = append(cuts, failstop.PrefixEnd([]byte("!")))
+	}
 	for i := 1; i < len(bottom); i++ {
 		from, cut, until := bottom[i-1].Smallest.UserKey, bottom[i].Smallest.UserKey, bottom[i].Largest.UserKey
 		isBeside := func(p []byte) bool {
@@ -175,16 +206,6 @@ func (in *instance) cutsAround(prefixes [][]byte) (cuts [][]byte, _ error) {
 		}
 	}
 	return cuts, nil
-}
-
-// cutAt has flushes and compactions begin a new table at each of some sorted keys.
-func cutAt(cuts [][]byte) pebble.SpanPolicyFunc {
-	return func(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
-		if i := slices.IndexFunc(cuts, func(cut []byte) bool { return bytes.Compare(cut, start) > 0 }); i >= 0 {
-			end = cuts[i]
-		}
-		return pebble.SpanPolicy{}, end, nil
-	}
 }
 
 // removeOldManifests removes the manifest that Pebble keeps for debugging. It has the first and last keys of old tables.

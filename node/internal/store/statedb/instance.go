@@ -51,6 +51,7 @@ type instance struct {
 	fs      *failstop.FS
 	options *pebble.Options
 	pebble  *pebble.DB
+	cuts    *cuts // nil unless it was opened for writing
 
 	// These belong to the writer that has the turn.
 	describedAt uint64 // fs.Created at the last note; 0 before the first

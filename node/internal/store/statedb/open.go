@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/p2pnode/p2pnode/internal/fsio/failstop"
@@ -69,9 +70,11 @@ func (db *DB) openWritable(want uint64) (*instance, uint64, error) {
 
 	o := pebbleOptions(files, func(err error) { files.Stop(db.noteDamage(err)) })
 	o.DisableAutomaticCompactions = mode != automatic
-	if len(db.cuts) > 0 {
-		o.Experimental.SpanPolicyFunc = cutAt(db.cuts)
+	if mode != automatic { // a compaction of three levels takes along all that a wide table spans
+		o.Experimental.MultiLevelCompactionHeuristic = pebble.NoMultiLevel{}
 	}
+	tableCuts := &cuts{keys: db.cuts, written: make(map[string]int)}
+	o.Experimental.SpanPolicyFunc = tableCuts.policy
 	if mode == tidying {
 		compressTables(o)
 	}
@@ -82,6 +85,7 @@ func (db *DB) openWritable(want uint64) (*instance, uint64, error) {
 	if err != nil {
 		return nil, 0, explainOpen(err)
 	}
+	in.cuts = tableCuts
 	last, err := db.checkCommits(in, want)
 	if err != nil {
 		return nil, 0, errors.Join(err, in.close())
