@@ -3,6 +3,7 @@ package keep
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -14,6 +15,9 @@ import (
 
 // dismissalTime is how long a member tries to notify a keeper of its removal. Such a keeper is often gone for good.
 const dismissalTime = 30 * 24 * time.Hour
+
+// prunedMax is how many records one write removes.
+const prunedMax = 512
 
 // Notice is a message that a member owes to one keeper of a document.
 type Notice struct {
@@ -28,30 +32,50 @@ type Notice struct {
 // Notices is a member's durable list of the keepers that have not heard of their grant or removal yet. It is safe for
 // concurrent use.
 type Notices struct {
-	store ds.Datastore
+	store ds.Batching
 
 	writing sync.Mutex // held across a write, so that the disk sees changes in order
 	mu      sync.Mutex // guards the following
 	docs    map[commit.ID][]Notice
+	owing   map[commit.ID]bool // the documents with a notice that is not delivered
 }
 
 // OpenNotices reads the notices in store.
-func OpenNotices(ctx context.Context, store ds.Datastore) (*Notices, error) {
-	n := &Notices{store: store, docs: make(map[commit.ID][]Notice)}
+func OpenNotices(ctx context.Context, store ds.Batching) (*Notices, error) {
+	n := &Notices{store: store, docs: make(map[commit.ID][]Notice), owing: make(map[commit.ID]bool)}
 	return n, each(ctx, store, noticesPrefix, func(doc commit.ID, _ string, list []Notice) {
 		for i := range list {
 			list[i].Doc = doc
 		}
-		n.docs[doc] = list
+		n.set(doc, list)
 	})
 }
 
-// Due returns the notices that are not delivered.
+// set changes a document's notices in memory.
+func (n *Notices) set(doc commit.ID, list []Notice) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.docs[doc] = list
+	if len(list) == 0 {
+		delete(n.docs, doc)
+	}
+
+	if slices.ContainsFunc(list, func(x Notice) bool { return x.Kind != 0 }) {
+		n.owing[doc] = true
+		return
+	}
+	delete(n.owing, doc)
+	if len(n.owing) == 0 { // a map that was large stays slow to walk
+		n.owing = make(map[commit.ID]bool)
+	}
+}
+
+// Due returns the notices that are not delivered. It does not look at the others.
 func (n *Notices) Due() (due []Notice) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, list := range n.docs {
-		for _, x := range list {
+	for doc := range n.owing {
+		for _, x := range n.docs[doc] {
 			if x.Kind != 0 {
 				due = append(due, x)
 			}
@@ -134,18 +158,37 @@ func (n *Notices) Done(ctx context.Context, x Notice) error {
 // Prune removes the records of the documents that are gone.
 func (n *Notices) Prune(ctx context.Context, gone func(commit.ID) bool) error {
 	n.mu.Lock()
-	var docs []commit.ID
-	for doc := range n.docs {
-		docs = append(docs, doc)
-	}
+	docs := slices.Collect(maps.Keys(n.docs))
 	n.mu.Unlock()
-	for _, doc := range docs {
-		if !gone(doc) {
-			continue
+	docs = slices.DeleteFunc(docs, func(doc commit.ID) bool { return !gone(doc) })
+	for part := range slices.Chunk(docs, prunedMax) {
+		if err := n.remove(ctx, part, gone); err != nil {
+			return fmt.Errorf("remove the keepers of forgotten documents: %w", err)
 		}
-		if err := n.change(ctx, doc, func([]Notice) []Notice { return nil }); err != nil {
+	}
+	return nil
+}
+
+// remove deletes, in one write, the records of those of some documents that are still gone.
+func (n *Notices) remove(ctx context.Context, docs []commit.ID, gone func(commit.ID) bool) error {
+	n.writing.Lock()
+	defer n.writing.Unlock()
+	docs = slices.DeleteFunc(docs, func(doc commit.ID) bool { return !gone(doc) })
+	b, err := n.store.Batch(ctx)
+	if err != nil {
+		return err
+	}
+	for _, doc := range docs {
+		if err := b.Delete(ctx, docKey(noticesPrefix, doc)); err != nil {
 			return err
 		}
+	}
+	if err := b.Commit(ctx); err != nil {
+		return err
+	}
+
+	for _, doc := range docs {
+		n.set(doc, nil)
 	}
 	return nil
 }
@@ -170,11 +213,6 @@ func (n *Notices) change(ctx context.Context, doc commit.ID, f func([]Notice) []
 	if err != nil {
 		return fmt.Errorf("record keepers of %s: %w", doc, err)
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.docs[doc] = after
-	if len(after) == 0 {
-		delete(n.docs, doc)
-	}
+	n.set(doc, after)
 	return nil
 }
