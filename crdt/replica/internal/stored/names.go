@@ -16,15 +16,18 @@ const NameSizeMax = 255
 
 // CheckName returns an ErrName that says why no document can have this name, or nil.
 func CheckName(name string) error {
-	_, notID := ParseID(name)
+	// A listing checks thousands of names, so a valid one costs neither a message nor a regular expression.
+	c, _ := cid.Decode(name)
+	_, isID := commit.IDOf(c)
+	mayHoldTicket := strings.Contains(strings.ToLower(name), string(ticket.Document))
 	switch {
 	case len(name) > NameSizeMax:
 		return fmt.Errorf("it is longer than %d bytes: %w", NameSizeMax, store.ErrName)
 	case strings.ContainsAny(name, "/\n\x00"):
 		return fmt.Errorf("it contains a slash, a newline or a NUL byte: %w", store.ErrName)
-	case notID == nil:
+	case isID:
 		return fmt.Errorf("it looks like a document's ID: %w", store.ErrName)
-	case ticket.Document.Hide(name) != name:
+	case mayHoldTicket && ticket.Document.Hide(name) != name:
 		return fmt.Errorf("it contains a ticket: %w", store.ErrName)
 	}
 	return nil
