@@ -31,8 +31,14 @@ type erasing struct {
 func (s *erasing) Erase(ctx context.Context, prefixes []string) error {
 	s.prefixes = append(s.prefixes, prefixes...)
 	for _, p := range prefixes {
-		if err := s.Delete(ctx, ds.RawKey(p)); err != nil {
+		below, err := s.Query(ctx, query.Query{Prefix: p, KeysOnly: true})
+		if err != nil {
 			return err
+		}
+		for _, e := range append(must.Get(below.Rest()), query.Entry{Key: p}) {
+			if err := s.Delete(ctx, ds.RawKey(e.Key)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	ds "github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
@@ -58,7 +57,7 @@ func (s *Store) Purge(ctx context.Context, docs []commit.ID, eraser Eraser, proc
 	var keys []ds.Key
 	var unread error
 	for i, doc := range docs {
-		if more, err := s.keysOf(ctx, doc); err != nil {
+		if more, err := s.keysOf(ctx, doc, eraser != nil); err != nil {
 			unread = cmp.Or(unread, fmt.Errorf("remove document %s: %w", doc, err))
 		} else {
 			keys, purged = append(keys, more...), append(purged, doc)
@@ -92,19 +91,27 @@ func prefixesOf(doc commit.ID) (prefixes []string) {
 	return prefixes
 }
 
-// keysOf lists a document's keys, and before each entry of its log that commit's key in the index. They are listed once:
-// a query for each batch would pass over the tombstones of all earlier ones.
-func (s *Store) keysOf(ctx context.Context, doc commit.ID) ([]ds.Key, error) {
-	keys := []ds.Key{key(snapshotsPrefix, doc.String()), key(cutsPrefix, doc.String()), key(checksumsPrefix, doc.String())}
+// keysOf lists the keys of a document's commits in the index, and then all others, unless an Eraser removes those by their
+// prefixes. They are listed once: a query for each batch would pass over the tombstones of all earlier ones.
+func (s *Store) keysOf(ctx context.Context, doc commit.ID, hasEraser bool) (keys []ds.Key, _ error) {
+	for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: key(logPrefix, doc.String()).String()}) {
+		if err != nil {
+			return nil, err
+		}
+		if c, err := commit.Block(e.Value); err == nil {
+			id, _ := commit.IDOf(c.Cid())
+			keys = append(keys, key(commitsPrefix, id.String()))
+		}
+	}
+	if hasEraser {
+		return keys, nil
+	}
+
+	keys = append(keys, key(snapshotsPrefix, doc.String()), key(cutsPrefix, doc.String()), key(checksumsPrefix, doc.String()))
 	for _, p := range prefixesOf(doc) {
-		isLog := strings.HasPrefix(p, logPrefix)
-		for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: p, KeysOnly: !isLog}) {
+		for e, err := range ds.QueryIter(ctx, s.ds, query.Query{Prefix: p, KeysOnly: true}) {
 			if err != nil {
 				return nil, err
-			}
-			if c, err := commit.Block(e.Value); isLog && err == nil {
-				id, _ := commit.IDOf(c.Cid())
-				keys = append(keys, key(commitsPrefix, id.String()))
 			}
 			keys = append(keys, ds.RawKey(e.Key))
 		}

@@ -317,13 +317,16 @@ func (w *Workspace) Forget(ctx context.Context) error {
 	})
 }
 
-// Present returns the workspace's documents on this device, listed or not.
+// Present returns the workspace's documents on this device, listed or not. They are sorted by ID, since a pass in that
+// order reads and writes neighbouring keys of the store.
 func (w *Workspace) Present(ctx context.Context, l *workspace.Listing) []*Doc {
 	for _, id := range l.IDs() {
 		w.survey(ctx, id)
 	}
 	w.loadUnlisted(ctx)
-	return w.space.all()
+	docs := w.space.all()
+	slices.SortFunc(docs, func(a, b *Doc) int { return a.id.Compare(b.id) })
+	return docs
 }
 
 // survey has a document show its label and its members, once. It does not stay in memory for that, since a start may
