@@ -29,6 +29,8 @@ const (
 	batchMax = 256
 	// noticesMax is how many pages wait for a reader's next call. Beyond that, the call compares all pages.
 	noticesMax = 1 << 16
+	// keptSizeMax is the size in bytes of the largest history whose content a batch holds.
+	keptSizeMax = 32 << 10
 )
 
 // Workspace is the source of a feed.
@@ -69,7 +71,12 @@ type Batch struct {
 	Positions []Position // after each change
 	Next      Position
 	More      bool // further changes were stored before the call
+	// Contents has the small pages that the call had to read anyway, which spares a view their second load.
+	Contents Contents
 }
+
+// Contents are the results of [Feed.Content] for some pages.
+type Contents map[commit.ID][]crdt.Delta
 
 // Feed is the feed of one workspace. It is safe for concurrent use.
 type Feed struct {
@@ -214,7 +221,8 @@ func (f *Feed) Next(ctx context.Context, since Position) (b Batch, err error) {
 		if !t.has(since) {
 			b = Batch{Reset: true}
 		}
-		if err := f.number(ctx, t); err != nil {
+		b.Contents = make(Contents)
+		if err := f.number(ctx, t, b.Contents); err != nil {
 			return err
 		}
 
@@ -248,6 +256,9 @@ func (f *Feed) Pages(ctx context.Context) (ids []commit.ID, err error) {
 	return ids, err
 }
 
+// Has reports whether a document is on this device.
+func (f *Feed) Has(id commit.ID) bool { return f.workspace.Lookup(id) != nil }
+
 // Content returns a page's content on disk. The error is [store.ErrUnknown] if the page is not here.
 func (f *Feed) Content(ctx context.Context, id commit.ID) (content []crdt.Delta, err error) {
 	d := f.workspace.Lookup(id)
@@ -268,6 +279,6 @@ func (f *Feed) Put(ctx context.Context, records []store.Derived) error {
 		return err
 	}
 
-	records = slices.DeleteFunc(records, func(r store.Derived) bool { return r.Value != nil && f.workspace.Lookup(r.Doc) == nil })
+	records = slices.DeleteFunc(records, func(r store.Derived) bool { return r.Value != nil && !f.Has(r.Doc) })
 	return f.set.Store.PutDerived(context.WithoutCancel(ctx), records)
 }

@@ -44,7 +44,7 @@ func (f *Feed) compareList(ctx context.Context, t *table) error {
 }
 
 // number looks at some due pages, and stores the entries that have changed.
-func (f *Feed) number(ctx context.Context, t *table) error {
+func (f *Feed) number(ctx context.Context, t *table, contents Contents) error {
 	var looked []commit.ID
 	var records []store.Derived
 	var slots []*slot
@@ -53,7 +53,7 @@ func (f *Feed) number(ctx context.Context, t *table) error {
 		if len(looked) == batchMax {
 			break
 		}
-		old, now, err := f.look(ctx, t, id)
+		old, now, err := f.look(ctx, t, id, contents)
 		if err != nil {
 			return fmt.Errorf("look at page %s: %w", id, err)
 		}
@@ -101,7 +101,7 @@ func (f *Feed) save(ctx context.Context, t *table, records []store.Derived) erro
 }
 
 // look returns a page's stored entry, and the one that it should have, without a number.
-func (f *Feed) look(ctx context.Context, t *table, id commit.ID) (old, now entry, err error) {
+func (f *Feed) look(ctx context.Context, t *table, id commit.ID, contents Contents) (old, now entry, err error) {
 	if t.pages[id] != nil {
 		if old, err = f.entryOf(ctx, id); err != nil {
 			return old, now, err
@@ -122,7 +122,7 @@ func (f *Feed) look(ctx context.Context, t *table, id commit.ID) (old, now entry
 		return old, now, nil
 	}
 
-	now, err = f.read(ctx, d, old)
+	now, err = f.read(ctx, d, old, contents)
 	switch {
 	case errors.Is(err, store.ErrUnknown):
 		return old, entry{}, nil
@@ -136,7 +136,8 @@ func (f *Feed) look(ctx context.Context, t *table, id commit.ID) (old, now entry
 }
 
 // read returns the entry of a page by its commits. It is zero if the page has not arrived, or is another workspace's.
-func (f *Feed) read(ctx context.Context, d *stored.Doc, old entry) (e entry, err error) {
+// It adds a small page to contents.
+func (f *Feed) read(ctx context.Context, d *stored.Doc, old entry, contents Contents) (e entry, err error) {
 	if isArriving, err := f.set.Store.IsArriving(ctx, d.ID()); isArriving || err != nil {
 		return e, err
 	}
@@ -146,11 +147,18 @@ func (f *Feed) read(ctx context.Context, d *stored.Doc, old entry) (e entry, err
 	}
 
 	err = d.Peek(ctx, func(s *stored.State) (err error) {
-		if f.workspace.Holds(s.Core) {
-			e, err = describe(s, old)
+		if !f.workspace.Holds(s.Core) {
+			return nil
 		}
+		if s.Tip.Size+s.Tip.BaseSize() <= keptSizeMax {
+			contents[d.ID()] = s.Core.PackedContent()
+		}
+		e, err = describe(s, old)
 		return err
 	})
+	if err != nil {
+		delete(contents, d.ID())
+	}
 	if e.Commit == (commit.ID{}) {
 		return e, err
 	}

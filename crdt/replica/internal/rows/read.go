@@ -116,7 +116,6 @@ func (s *state) read(ctx context.Context, r Range, isBehind bool) (result Result
 	if r.Limit < 0 {
 		return result, fmt.Errorf("the limit is %d; use 0 for all rows", r.Limit)
 	}
-	defer s.records.forget()
 	var first, end int
 	for _, span := range r.Spans {
 		if first, end, err = s.bounds(ctx, span); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/internal/store"
 )
 
-// cacheSizeMax is how many bytes of records one call keeps for its searches.
+// cacheSizeMax is how many bytes of records a view keeps for its searches, until it is current.
 const cacheSizeMax = 4 << 20
 
 // The names of the derived records. The index has the header and the chunks, and each page its rows.
@@ -45,7 +45,7 @@ func decodeRecord(b []byte) (rows []Row) {
 	return rows
 }
 
-// records are the rows of pages as one update or read sees them.
+// records are the rows of pages as a view sees them until it is current.
 type records struct {
 	table     *table
 	cache     map[commit.ID][]Row
@@ -55,6 +55,9 @@ type records struct {
 }
 
 func (r *records) get(ctx context.Context, page commit.ID) ([]Row, error) {
+	if !r.table.feed.Has(page) { // its record is erased, or about to be
+		return nil, nil
+	}
 	if rows, ok := r.unsaved[page]; ok {
 		return rows, nil
 	}
@@ -65,13 +68,17 @@ func (r *records) get(ctx context.Context, page commit.ID) ([]Row, error) {
 	if err != nil {
 		return nil, err
 	}
+	return r.keep(page, bytes.Clone(value)), nil // a datastore may hand out its own memory
+}
 
+// keep caches a page's record, and returns its rows.
+func (r *records) keep(page commit.ID, value []byte) []Row {
 	if r.cache == nil || r.cacheSize > cacheSizeMax {
 		r.cache, r.cacheSize = make(map[commit.ID][]Row), 0
 	}
-	r.cache[page] = decodeRecord(bytes.Clone(value)) // a datastore may hand out its own memory
+	r.cache[page] = decodeRecord(value)
 	r.cacheSize += len(page) + len(value)
-	return r.cache[page], nil
+	return r.cache[page]
 }
 
 // put replaces a page's old rows. Most edits leave them as they are.
@@ -89,12 +96,16 @@ func (r *records) put(page commit.ID, old, rows []Row) {
 
 func (r *records) isFull() bool { return r.size >= pageSizeMax }
 
-func (r *records) writes() (list []store.Derived) {
+// takeWrites returns the records that have changed since its last call.
+func (r *records) takeWrites() (list []store.Derived) {
 	for page, rows := range r.unsaved {
-		list = append(list, store.Derived{Doc: page, Name: r.table.recordName(), Value: encodeRecord(rows)})
+		value := encodeRecord(rows)
+		list = append(list, store.Derived{Doc: page, Name: r.table.recordName(), Value: value})
+		r.keep(page, value)
 	}
+	r.unsaved, r.size = nil, 0
 	return list
 }
 
-// forget ends an update or a read, so that no row stays in memory when its page is erased.
+// forget follows the last update and its read, so that no row stays in memory when its page is erased.
 func (r *records) forget() { *r = records{table: r.table} }

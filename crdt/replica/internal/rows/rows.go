@@ -195,6 +195,9 @@ func (v *View) step(ctx context.Context, use func(ctx context.Context, s *state,
 			isBehind = true
 			return s.withdraw(ctx, commit.ID(lost))
 		}
+		if !isBehind {
+			s.records.forget()
+		}
 		return err
 	})
 	return isBehind, err

@@ -22,6 +22,9 @@ const (
 	viewRowsMax = 1 << 20
 )
 
+// unsavedShare is how many of a view's rows there are for each change that it may hold unsaved while it is behind.
+const unsavedShare = 4
+
 // header is the record that describes a view, as JSON.
 type header struct {
 	Version  string
@@ -40,6 +43,7 @@ type state struct {
 	missing map[commit.ID]error
 	records records
 	isDirty bool
+	entered int  // changes since the last write
 	hasLost bool // this update has withdrawn a page
 }
 
@@ -76,9 +80,8 @@ func (s *state) reset() {
 
 type rowsFunc = func(feed.Change, []crdt.Delta) ([]Row, error)
 
-// update enters and stores the next changes, and reports whether more are waiting.
+// update enters the next changes, and reports whether more are waiting. Unless they are, it stores all.
 func (s *state) update(ctx context.Context, rowsOf rowsFunc) (isBehind bool, _ error) {
-	defer s.records.forget()
 	s.hasLost = false
 	batch, err := s.table.feed.Next(ctx, s.position)
 	if err != nil {
@@ -94,7 +97,7 @@ func (s *state) update(ctx context.Context, rowsOf rowsFunc) (isBehind bool, _ e
 		}
 		page, err := s.table.feed.Latest(ctx, id)
 		if err == nil {
-			err = s.enter(ctx, page, rowsOf)
+			err = s.enter(ctx, page, nil, rowsOf)
 		}
 		if err != nil {
 			return false, err
@@ -105,21 +108,31 @@ func (s *state) update(ctx context.Context, rowsOf rowsFunc) (isBehind bool, _ e
 		if s.records.isFull() {
 			break
 		}
-		if err := s.enter(ctx, page, rowsOf); err != nil {
+		if err := s.enter(ctx, page, batch.Contents, rowsOf); err != nil {
 			return false, err
 		}
 		s.position = batch.Positions[i]
 		s.isDirty = true
+		s.entered++
+	}
+
+	// A batch's rows lie in nearly all chunks of the order, so a write for each would cost the square of a view's size.
+	if batch.More && !s.records.isFull() && s.entered < s.order.len()/unsavedShare {
+		return true, nil
 	}
 	return batch.More || s.records.isFull() || s.hasLost, s.save(ctx)
 }
 
 // enter gives a page its present rows.
-func (s *state) enter(ctx context.Context, page feed.Change, rowsOf rowsFunc) error {
+func (s *state) enter(ctx context.Context, page feed.Change, known feed.Contents, rowsOf rowsFunc) error {
 	var rows []Row
 	delete(s.missing, page.ID)
 	if !page.Gone {
-		content, err := s.table.feed.Content(ctx, page.ID)
+		var err error
+		content, isKnown := known[page.ID]
+		if !isKnown {
+			content, err = s.table.feed.Content(ctx, page.ID)
+		}
 		switch {
 		case errors.Is(err, store.ErrUnknown): // the feed will tell, unless the same page is fetched again first
 			s.missing[page.ID] = nil
@@ -228,7 +241,8 @@ func (s *state) withdraw(ctx context.Context, page commit.ID) error {
 
 // save writes all that has changed.
 func (s *state) save(ctx context.Context) error {
-	records := append(s.records.writes(), s.order.takeWrites()...)
+	s.entered = 0
+	records := append(s.records.takeWrites(), s.order.takeWrites()...)
 	if !s.isDirty && len(records) == 0 {
 		return nil
 	}
