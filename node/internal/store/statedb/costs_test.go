@@ -93,3 +93,10 @@ func TestOnlyAFolderWithManyWritesGetsTablesOfItsOwn(t *testing.T) {
 		t.Errorf("%d tables have the folder's keys and others", mixed)
 	}
 }
+
+func TestConsecutivePrefixesShareACompaction(t *testing.T) {
+	got := joined(bytes.Fields([]byte("/m/a /m/b /m/c /m/e")))
+	if text := fmt.Sprintf("%s", got); text != "[{/m/a /m/d} {/m/e /m/f}]" {
+		t.Errorf("the ranges are %s", text)
+	}
+}

@@ -224,6 +224,19 @@ func removeOldManifests(dir string) error {
 	return err
 }
 
+// joined returns the ranges of some prefixes. Consecutive ones share a range, or the compaction of each would rewrite keys that
+// the next erases.
+func joined(prefixes [][]byte) (ranges []keyRange) {
+	for _, p := range prefixes {
+		if n := len(ranges); n > 0 && bytes.Equal(ranges[n-1].end, p) {
+			ranges[n-1].end = failstop.PrefixEnd(p)
+		} else {
+			ranges = append(ranges, keyRange{p, failstop.PrefixEnd(p)})
+		}
+	}
+	return ranges
+}
+
 // compact merges the tables that overlap each prefix into one level, where no deleted value remains. No automatic
 // compaction may move them meanwhile.
 func (in *instance) compact(prefixes [][]byte) error {
@@ -238,9 +251,9 @@ func (in *instance) compact(prefixes [][]byte) error {
 	}()
 
 	err := in.pebble.Flush()
-	for _, prefix := range prefixes {
+	for _, r := range joined(prefixes) {
 		if err == nil {
-			err = in.pebble.Compact(ctx, prefix, failstop.PrefixEnd(prefix), false)
+			err = in.pebble.Compact(ctx, r.start, r.end, false)
 		}
 	}
 	if cause := in.fs.Err(); cause != nil {
