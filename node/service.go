@@ -81,12 +81,12 @@ func (n *Node) Dial(ctx context.Context, to, name string) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("dial %.80q: %w", name, err)
 	}
-	return adapterAPI{n}.DialIn(ctx, nil, p, name)
+	return adapterAPI{n}.DialIn(ctx, nil, p, p.ID.String(), name)
 }
 
-// DialIn is Dial for a member of a group, unless that is nil.
-func (n adapterAPI) DialIn(ctx context.Context, g service.Group, to peer.AddrInfo, name string) (net.Conn, error) {
-	return admitCall(ctx, n.Node, fmt.Sprintf("dial %.80q at %s", name, to.ID), func(ctx context.Context) (net.Conn, error) {
+// DialIn is Dial for a member of a group, unless that is nil. Errors call the peer by its address there.
+func (n adapterAPI) DialIn(ctx context.Context, g service.Group, to peer.AddrInfo, address, name string) (net.Conn, error) {
+	return admitCall(ctx, n.Node, fmt.Sprintf("dial %.80q at %s", name, address), func(ctx context.Context) (net.Conn, error) {
 		if n.services == nil {
 			return nil, ErrOffline
 		}

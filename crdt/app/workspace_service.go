@@ -31,14 +31,15 @@ func (w *Workspace) Listen(name string) (net.Listener, error) {
 }
 
 // Dial connects to the [Workspace.Listen] of a member's device, whose key [Workspace.Members] lists. It is otherwise like
-// [node.Node.Dial], and also ignores a port after the key.
+// [node.Node.Dial], and also ignores a port after the key. Errors to test for are this package's [ErrNoMember],
+// [ErrRefused], [ErrRemoved], [ErrUnconfirmed] and [ErrOffline].
 func (w *Workspace) Dial(ctx context.Context, device, name string) (net.Conn, error) {
 	text, _, _ := strings.Cut(device, ":")
 	key, err := parseMember(text)
 	if err != nil {
 		return nil, fmt.Errorf("dial %.80q: %w", name, err)
 	}
-	return adapter.Of(w.index.app.node).DialIn(ctx, members{w}, peer.AddrInfo{ID: replica.PeerOf(key)}, name)
+	return adapter.Of(w.index.app.node).DialIn(ctx, members{w}, peer.AddrInfo{ID: replica.PeerOf(key)}, text, name)
 }
 
 // members is the service.Group of a workspace.

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -24,7 +23,7 @@ func PeerOf(device commit.Author) peer.ID { return roster.Peer(device) }
 // The error is [ErrNoMember], [ErrRemoved] if this device was removed, or [ErrUnconfirmed] if its user may take that peer
 // for removed. [Replica.Changed] tells when an admitted peer may have ceased to be.
 func (w *Workspace) Admit(ctx context.Context, p peer.ID) (device commit.Author, err error) {
-	err = w.inner.Call(ctx, fmt.Sprintf("admit %s to", p), func(ctx context.Context, _ *workspace.Listing) error {
+	err = w.inner.Call(ctx, "check the members of", func(ctx context.Context, _ *workspace.Listing) error {
 		if _, removed := w.index.Removed(); removed {
 			return ErrRemoved
 		}
@@ -58,7 +57,7 @@ func (w *Workspace) Connect(ctx context.Context, p peer.ID) error {
 	if err != nil {
 		return err
 	}
-	return w.inner.Call(ctx, fmt.Sprintf("connect to %s in", p), func(ctx context.Context, _ *workspace.Listing) error {
+	return w.inner.Call(ctx, "connect to a member of", func(ctx context.Context, _ *workspace.Listing) error {
 		if !w.index.replica.Online() {
 			return ErrOffline
 		}

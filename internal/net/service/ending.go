@@ -1,12 +1,16 @@
 package service
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/p2pnode/p2pnode/internal/base/notify"
+)
 
 // An ending happens once, for a cause.
 type ending struct {
 	ended chan struct{}
 
-	mu  sync.Mutex // guards err
+	mu  sync.Mutex // guards err until ended is closed
 	err error
 }
 
@@ -26,8 +30,9 @@ func (e *ending) end(cause error) bool {
 
 // cause returns nil until it has happened.
 func (e *ending) cause() error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+	if !notify.Closed(e.ended) {
+		return nil
+	}
 	return e.err
 }
 
