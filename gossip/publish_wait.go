@@ -100,11 +100,13 @@ func (y *tracer) allFull(topic string) (full bool) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	for _, a := range y.peers {
-		if _, in := a.topics[topic]; in {
-			if full = a.queued >= queuedFull; !full {
-				break
-			}
+		if _, in := a.topics[topic]; !in {
+			continue
 		}
+		if a.queued < queuedFull {
+			return false
+		}
+		full = true
 	}
 	return full
 }

@@ -28,8 +28,8 @@ func All() []Bug {
 			Name: "goroutine-leaked", Doc: "the routing table's goroutines outlive Close",
 			Edits: []Edit{{
 				"dht/dht.go",
-				"\td.gate.close()\n\terr := c.Close()\n",
-				"\td.gate.close()\n\tvar err error\n",
+				"\tif err := c.Close(); err != nil {",
+				"\tif err := error(nil); err != nil {",
 			}},
 			Shows: "goroutines remain",
 		}),
@@ -55,9 +55,9 @@ func All() []Bug {
 		mixed(Bug{
 			Name: "message-unjudged", Doc: "gossip skips the topic's validator",
 			Edits: []Edit{{
-				"gossip/topic.go",
-				"\tswitch t.validate(ctx, Message{From: from, Via: via, Data: bytes.Clone(data)}) {\n",
-				"\tswitch Accept {\n",
+				"gossip/validate.go",
+				"\tif t.validate == nil {\n\t\treturn Accept, nil\n",
+				"\tif true {\n\t\treturn Accept, nil\n",
 			}},
 			Shows: "no honest peer wrote",
 		}),
