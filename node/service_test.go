@@ -81,6 +81,25 @@ func TestPauseAndBansEndConnections(t *testing.T) {
 	}
 }
 
+func TestFullListenerLeavesRoomForFiles(t *testing.T) {
+	server := online(t, node.Options{})
+	must.Get(server.Listen("web"))
+	for range 8 {
+		client := online(t, node.Options{})
+		for range 128 {
+			must.Get(client.Dial(t.Context(), server.Addrs()[0], "web"))
+		}
+	}
+
+	late := online(t, node.Options{})
+	if _, err := late.Dial(t.Context(), server.Addrs()[0], "web"); !errors.Is(err, node.ErrBusy) {
+		t.Errorf("connection 1,025: got %v, want ErrBusy", err)
+	}
+	if got := read(t, t.Context(), late, addText(t, server, "file", node.AddOptions{})); string(got) != "file" {
+		t.Errorf("read %q", got)
+	}
+}
+
 func TestOutsiderReachesNoService(t *testing.T) {
 	public := standIn(t)
 	sharer, receiver := unrelayed(t, node.Options{}), unrelayed(t, node.Options{Network: "other"})

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -267,4 +268,28 @@ func TestSilentClientHoldsUpNobody(t *testing.T) {
 		failsWith(t, "accept", <-accepted, net.ErrClosed)
 		failsWith(t, "close the listener too", p.listener.Close(), errClosed)
 	})
+}
+
+// A roster is a Group with fixed members.
+type roster []peer.ID
+
+func (roster) ID() string                             { return "team" }
+func (roster) Changed() <-chan struct{}               { return nil }
+func (roster) Connect(context.Context, peer.ID) error { return nil }
+
+func (r roster) Admit(_ context.Context, p peer.ID) (string, error) {
+	if !slices.Contains(r, p) {
+		return "", errors.New("no member")
+	}
+	return p.String(), nil
+}
+
+func TestKnowingAGroupMakesNoMember(t *testing.T) {
+	const listen = "/ip4/127.0.0.1/tcp/0"
+	server, stranger := newSide(t, listen), newSide(t, listen)
+	must.Get(server.Listen(roster{server.host.ID()}, "test"))
+	must.Succeed(t, stranger.host.Connect(t.Context(), *host.InfoFromHost(server.host)))
+
+	claimed := roster{server.host.ID(), stranger.host.ID()}
+	failsWith(t, "dial", errOf(stranger.Dial(t.Context(), claimed, peer.AddrInfo{ID: server.host.ID()}, "test")), service.ErrRefused)
 }
