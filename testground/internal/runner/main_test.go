@@ -143,7 +143,7 @@ func panics(ctx context.Context, r *scenario.Run) error {
 		p.Do(ctx, func(context.Context) { // what gossips begins with the first topic
 			topic, err = p.Node().Gossip().Join("news", func(context.Context, gossip.Message) gossip.Verdict {
 				if i == 3 {
-					panic("wrong on purpose")
+					go func() { panic("wrong on purpose") }() // gossip would recover from the validator's own
 				}
 				return gossip.Accept
 			})
