@@ -111,7 +111,7 @@ func TestABackupAsARepoRevivesNoTicket(t *testing.T) {
 		if tickets := must.Get(n.Tickets(ctx, public)); !tickets[0].Paused || isPublic(t, n, public) {
 			t.Errorf("start %d: the public share is not paused: %+v", start, tickets)
 		}
-		mustReceive(t, n, text, []byte("salary"))      // the owner still reads
+		mustReceive(t, n, text, []byte("salary")) // the owner still reads
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
