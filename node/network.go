@@ -60,7 +60,7 @@ type networking struct {
 	delegated    *delegated.Client // nil without routers and HTTP retrieval
 	services     *service.Mux
 	gossip       *gossip.Gossip
-	subscribers  subscribers
+	subscribers  *subscribers
 	publicSide
 
 	internetDefault bool // Options.Internet
@@ -224,6 +224,7 @@ func (n *Node) openGossip(ctx context.Context, o Options) (err error) {
 	if n.gossip, err = gossip.New(n.border.Inside(n.host), g); err != nil {
 		return fmt.Errorf("open gossip: %w", err)
 	}
+	n.subscribers = new(subscribers)
 	return n.openInternet(ctx, o.InternetBootstrap, g)
 }
 

@@ -66,3 +66,15 @@ func TestSubscribersAreListedAndLimited(t *testing.T) {
 		t.Errorf("the topics are %q, and then %q", during, after)
 	}
 }
+
+func TestThePublicViewSharesTheSubscribers(t *testing.T) {
+	n := online(t, node.Options{})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var listed []string
+	for range n.Public().Subscribe(ctx, "news", func() { listed = must.Get(n.Topics(ctx)); cancel() }) {
+	}
+	if !slices.Equal(listed, []string{"news"}) {
+		t.Errorf("the node lists %q", listed)
+	}
+}
