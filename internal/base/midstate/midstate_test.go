@@ -48,7 +48,8 @@ func TestEveryBuildGivesTheSameStatesAndDigests(t *testing.T) {
 			second := resume(own(), Of(first), offset)
 			second.Write(data[offset:size])
 			want := sha256.Sum256(data[:size])
-			if !bytes.Equal(second.Sum(nil), want[:]) || !bytes.Equal(second.Sum(nil), want[:]) {
+			got, again := second.Sum(nil), second.Sum(nil)
+			if !bytes.Equal(got, want[:]) || !bytes.Equal(again, want[:]) {
 				t.Fatalf("%s: wrong digest of %d bytes", name, size)
 			}
 		}
