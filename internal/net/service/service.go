@@ -20,6 +20,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 )
 
 const (
@@ -91,14 +93,21 @@ func (m *Mux) Close(cause error) {
 	for _, l := range m.listeners {
 		l.end(m.closed)
 	}
-	for _, conns := range m.conns {
+	for p, conns := range m.conns {
+		m.o.Host.ConnManager().Unprotect(p, connTag)
 		for c := range conns {
 			c.end(m.closed)
 		}
 	}
 	m.mu.Unlock()
 
-	m.tasks.Wait()
+	// On a stalled TCP connection even a reset waits, until the host closes that.
+	finished := make(chan struct{})
+	go func() {
+		m.tasks.Wait()
+		close(finished)
+	}()
+	backoff.SleepUnless(finished, lingerTime)
 }
 
 // serve makes the host answer requests, or returns the cause of Close. mu is held.

@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	"golang.org/x/net/nettest"
 
 	"github.com/p2pnode/p2pnode/internal/net/service"
@@ -31,7 +32,9 @@ type side struct {
 }
 
 func newSide(t testing.TB, listen string) side {
-	h := must.Get(libp2p.New(libp2p.ListenAddrStrings(listen), libp2p.ResourceManager(&network.NullResourceManager{})))
+	muxer := *yamux.DefaultTransport
+	muxer.ConnectionWriteTimeout = time.Minute // a node's is long too
+	h := must.Get(libp2p.New(libp2p.ListenAddrStrings(listen), libp2p.Muxer(yamux.ID, &muxer), libp2p.ResourceManager(&network.NullResourceManager{})))
 	s := side{host: h, Mux: service.New(service.Options{
 		Host:        h,
 		Check:       func(peer.ID) error { return nil },
