@@ -7,8 +7,8 @@ import (
 	"math/bits"
 )
 
-// portable is a slow SHA-256 after FIPS 180-4, for builds whose own hides its state. Such a build cannot just do
-// without slices, since peers ask for them unoffered.
+// portable is a slow SHA-256 after FIPS 180-4, for builds whose own hides its state. Such a build must still
+// serve slices, since the swarm protocol has no way to decline them.
 type portable struct {
 	state  State
 	rest   []byte // less than a chunk

@@ -21,7 +21,7 @@ const lingerTime = 3 * time.Second
 // Anyone may end it, and only run then touches the stream.
 type conn struct {
 	*permit
-	*ending
+	*endState
 	listener *listener // nil if this side has dialled
 	stream   network.Stream
 	limited  io.ReadWriter // the stream under the bandwidth limits
@@ -32,7 +32,7 @@ type conn struct {
 
 func (m *Mux) newConn(s network.Stream, p *permit, l *listener) *conn {
 	c := &conn{
-		permit: p, ending: newEnding(), listener: l, stream: mend(s),
+		permit: p, endState: newEndState(), listener: l, stream: withYamuxFixes(s),
 		reading: make(chan struct{}, 1), writing: make(chan struct{}, 1),
 	}
 	c.limited = m.o.Limit(c.stream, s.Conn(), c.ended)

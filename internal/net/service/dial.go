@@ -180,7 +180,8 @@ func (m *Mux) request(ctx context.Context, p peer.ID, request []byte) (network.S
 	}
 }
 
-// exchange names the protocol, sends a request, and returns the answer as an error.
+// exchange names the protocol, sends a request, and returns the answer as an error. It does not use connstream, whose
+// wrapper would stay on the stream and swallow the empty reads of yamuxStream.
 func exchange(ctx context.Context, s network.Stream, request []byte) error {
 	if err := s.SetProtocol(Protocol); err != nil {
 		return fmt.Errorf("too many connections are open: %w", err)

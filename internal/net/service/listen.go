@@ -22,7 +22,7 @@ type listener struct {
 	conns int // guarded by the Mux's mu
 
 	backlog chan *conn // each waits in the goroutine of its stream
-	*ending
+	*endState
 }
 
 // Listen accepts connections under a name: from the members of a group, or with nil from any peer of the network.
@@ -44,7 +44,7 @@ func (m *Mux) Listen(g Group, name string) (net.Listener, error) {
 	if m.listeners[k] != nil {
 		return nil, ErrListening
 	}
-	l := &listener{mux: m, key: k, group: g, addr: own.local, backlog: make(chan *conn), ending: newEnding()}
+	l := &listener{mux: m, key: k, group: g, addr: own.local, backlog: make(chan *conn), endState: newEndState()}
 	m.listeners[k] = l
 	return l, nil
 }

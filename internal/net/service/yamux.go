@@ -10,8 +10,8 @@ import (
 	"github.com/libp2p/go-yamux/v5"
 )
 
-// mend returns a stream whose deadlines and Close work as those of QUIC do.
-func mend(s network.Stream) network.Stream {
+// withYamuxFixes returns a stream whose deadlines and Close work as those of QUIC do.
+func withYamuxFixes(s network.Stream) network.Stream {
 	if s.Conn().As(new(*yamux.Session)) {
 		return &yamuxStream{Stream: s}
 	}

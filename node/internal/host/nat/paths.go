@@ -123,6 +123,7 @@ func (p *Paths) replacedBy(c network.Conn) (replaced []network.Conn) {
 }
 
 // leave closes a relayed connection when its streams have ended or graceTime is over, unless the direct one is gone.
+// A lasting stream extends the grace period.
 func (p *Paths) leave(ctx context.Context, c network.Conn) {
 	for end, busy := time.Now().Add(graceTime), true; busy && time.Now().Before(end) && p.hasDirect(c.RemotePeer()); {
 		for _, s := range c.GetStreams() {
