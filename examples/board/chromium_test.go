@@ -48,7 +48,7 @@ func (w window) mouse(element string, types ...string) {
 
 func (w window) click(element string) {
 	w.t.Helper()
-	w.mouse(element, "mousePressed", "mouseReleased")
+	w.Hit(element, func() { w.mouse(element, "mousePressed", "mouseReleased") })
 }
 
 // doubleClick makes its second click once an expression is true, as a slow hand would, at the place of the first.

@@ -165,6 +165,29 @@ func (w Window) See(expression string, want any) {
 	})`, want, Patience.Milliseconds())
 }
 
+// Hit calls click, which aims at an element and clicks there, until the click has reached the element. News from a server
+// can move it after the aim, and the page does not see a click that misses for that reason.
+func (w Window) Hit(element string, click func()) {
+	w.t.Helper()
+	for range 10 {
+		w.Eval(`{
+			window.aim = {missed: false, end: new AbortController()};
+			const check = (event) => {
+				aim.missed ||= !` + element + `?.contains(event.target);
+				if (!aim.missed) return;
+				event.preventDefault();
+				event.stopImmediatePropagation();
+			};
+			for (const type of ["mousedown", "click"]) addEventListener(type, check, {capture: true, once: true, signal: aim.end.signal});
+		}`)
+		click()
+		if w.Eval("aim.end.abort(), aim.missed") == false {
+			return
+		}
+	}
+	w.t.Fatalf("each click has missed %s: it is covered, or keeps moving", element)
+}
+
 // Press presses keys such as "Enter" and "Shift+ArrowUp".
 func (w Window) Press(keys ...string) {
 	w.t.Helper()

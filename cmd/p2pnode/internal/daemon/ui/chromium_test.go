@@ -67,7 +67,9 @@ func (b *browser) input(selector, method string, event object, types ...string) 
 
 func (b *browser) click(selector string) {
 	b.t.Helper()
-	b.input(selector, "Input.dispatchMouseEvent", object{"button": "left", "clickCount": 1}, "mousePressed", "mouseReleased")
+	b.Hit(fmt.Sprintf("document.querySelector(%q)", selector), func() {
+		b.input(selector, "Input.dispatchMouseEvent", object{"button": "left", "clickCount": 1}, "mousePressed", "mouseReleased")
+	})
 }
 
 // copy clicks an element and returns what that puts on the clipboard.
