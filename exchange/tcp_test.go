@@ -147,8 +147,8 @@ func (w *world) tcpPair() (hosts [2]host.Host) {
 }
 
 // TestSimTCP: one seed keeps a long link busy. The request and slow start leave it idle for six round
-// trips, and a leaf beyond a new stream's window for up to two more. A leaf of 256 KiB is beyond it by its header: the
-// order of the writers then decides whether the link waits for yamux's credit at the start, at the end, or at both.
+// trips, and a leaf beyond a new stream's window for up to two more. A leaf of 256 KiB is beyond it only by its header, and
+// enough of them are written at a time that the link waits for yamux's credit at most once, for the last.
 func TestSimTCP(t *testing.T) {
 	for _, c := range []struct{ size, chunk, idleTrips int }{{32 << 20, 256 << 10, 7}, {100 << 20, 1 << 20, 9}} {
 		t.Run(fmt.Sprintf("%d in %d", c.size, c.chunk), func(t *testing.T) {

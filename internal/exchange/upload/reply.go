@@ -132,11 +132,13 @@ func (s *Scheduler) expire(r *Reply) {
 func (s *Scheduler) Written(r *Reply, missing []int, failed bool) {
 	p := r.queue.peer
 	s.becomeWritten(r)
-	quanta := max(1, r.size/Quantum)
+	allowed := time.Duration(max(1, r.size/Quantum)) * slowTime
 	if p.protocol == Swarm { // a bitswap peer may time each message
-		quanta *= p.pipeline.depth() // it has shared the link with that many
+		// The write has shared the link with the others, and may have waited a round trip for its stream's credit. On a long
+		// path, that wait calls for more writes at a time, not for fewer.
+		allowed = allowed*time.Duration(p.pipeline.depth()) + min(p.RTT, slowTime)
 	}
-	p.pipeline.wrote(s.now.Sub(r.begun) > time.Duration(quanta)*slowTime)
+	p.pipeline.wrote(s.now.Sub(r.begun) > allowed)
 	r.unacked = slices.DeleteFunc(r.unacked, func(leaf int) bool { return slices.Contains(missing, leaf) })
 	switch {
 	case failed || r.describes || len(r.unacked) == 0:

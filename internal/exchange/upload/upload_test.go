@@ -91,6 +91,28 @@ func TestReplyStates(t *testing.T) {
 	}
 }
 
+// A write that has waited a round trip for its stream's credit shows a long path, which needs a further write.
+func TestWaitForCreditIsNoSlowWrite(t *testing.T) {
+	const took = 140 * time.Millisecond
+	for rtt, want := range map[time.Duration]int{time.Millisecond: 1, 50 * time.Millisecond: 2} {
+		b := newBed(t, 10)
+		c := b.client()
+		c.RTT = rtt
+		for leaf := range 10 {
+			c.queue.Add(leaf)
+		}
+		b.wait(0)
+		b.wait(took)
+
+		waiting := c.queue.Len()
+		b.Written(c.reply, nil, false)
+		b.wait(0)
+		if begun := waiting - c.queue.Len(); begun != want {
+			t.Errorf("with a round trip of %v, %d writes follow one of %v, want %d", rtt, begun, took, want)
+		}
+	}
+}
+
 // A receiver with a fast disk acknowledges a few small leaves at a time. That must not cost a look at all leaves in flight.
 func TestCostOfAcknowledgement(t *testing.T) {
 	const leaves = 4096
