@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/daemon/config"
 	"github.com/p2pnode/p2pnode/cmd/p2pnode/internal/download"
 	"github.com/p2pnode/p2pnode/control"
+	"github.com/p2pnode/p2pnode/internal/base/backoff"
 	"github.com/p2pnode/p2pnode/node"
 )
 
@@ -37,15 +39,15 @@ func (a *Env) Daemon(ctx context.Context) (*control.Client, error) {
 		return nil, err
 	}
 	c, err := a.dial(ctx, dir)
-	if errors.Is(err, control.ErrNoDaemon) {
-		return nil, &control.Error{
-			Code:      control.CodeUnreachable,
-			Message:   fmt.Sprintf("no daemon is running on %s", dir),
-			Hint:      "start the daemon: p2pnode daemon",
-			Retryable: true,
-		}
+	if !errors.Is(err, control.ErrNoDaemon) {
+		return c, err
 	}
-	return c, err
+
+	hint := "start the daemon: p2pnode daemon"
+	if hasApp(ctx, dir) {
+		hint = "an app has the repo open, and takes only the commands that read; close it first"
+	}
+	return nil, &control.Error{Code: control.CodeUnreachable, Message: fmt.Sprintf("no daemon is running on %s", dir), Hint: hint, Retryable: true}
 }
 
 // Open returns a client of the daemon, or of the repo itself when none runs.
@@ -55,6 +57,38 @@ func (a *Env) Open(ctx context.Context) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A daemon locks the repo first, and answers only when it has opened it.
+	began := time.Now()
+	for {
+		b, err := a.dialOrOpenOffline(ctx, dir)
+		locked, ok := errors.AsType[*node.LockedError](err)
+		if !ok || locked.Folder != "" {
+			return b, err
+		}
+		if hasApp(ctx, dir) {
+			return nil, &control.Error{Code: control.CodeLocked, Message: err.Error(), Hint: "close the app that has it open, and repeat the command", Retryable: true}
+		}
+		if owner := a.commandOf(locked.PID); (owner != "daemon" && owner != "") || time.Since(began) > lockedTime {
+			return nil, err
+		}
+		if !backoff.Sleep(ctx, dialPause) {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// hasApp reports whether an app has the repo open.
+func hasApp(ctx context.Context, dir string) bool {
+	c, err := control.DialApp(ctx, dir)
+	if err != nil {
+		return false
+	}
+	c.Close()
+	return true
+}
+
+func (a *Env) dialOrOpenOffline(ctx context.Context, dir string) (*Backend, error) {
 	c, err := a.dial(ctx, dir)
 	if err == nil {
 		return &Backend{Client: c, Online: true}, nil

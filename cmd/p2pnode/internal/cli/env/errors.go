@@ -72,7 +72,7 @@ func (a *Env) classify(err error) *control.Error {
 		e.Hint = "mount their disk or put the files back; if they are lost for good, give them up with p2pnode verify --rebuild-index, and restore a backup"
 	case errors.As(err, &locked) && download.IsTempRepo(locked.Repo):
 		e.Hint = "that process reads the same ticket: wait for it; to run several at once, start a daemon in the ticket's network"
-	case errors.As(err, &locked) && a.runsBackup(locked.PID):
+	case errors.As(err, &locked) && a.commandOf(locked.PID) == "backup":
 		e.Hint = "that process is a backup: wait for it, or end it if it hangs"
 	case errno.Is(err, errno.InUse):
 		e.Hint = "the file is in use: close the program that has it open, and repeat the command"
@@ -92,14 +92,17 @@ func (a *Env) classify(err error) *control.Error {
 	return &e
 }
 
-// runsBackup reports whether a process is known to be p2pnode backup. Only Linux tells.
-func (a *Env) runsBackup(pid int) bool {
+// commandOf returns the name of the p2pnode command that a process runs, or "" if that is unknown. Only Linux tells.
+func (a *Env) commandOf(pid int) string {
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil || a.command == nil {
-		return false
+		return ""
 	}
 	cmd, _, err := a.command.Root().Find(strings.Split(string(line), "\x00")[1:])
-	return err == nil && cmd.Name() == "backup"
+	if err != nil {
+		return ""
+	}
+	return cmd.Name()
 }
 
 // mistyped explains an argument that e refuses and that was pasted from a word processor, or
