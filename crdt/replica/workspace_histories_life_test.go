@@ -10,6 +10,7 @@ import (
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
 	"github.com/p2pnode/p2pnode/crdt/replica"
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 )
 
@@ -126,10 +127,19 @@ func (s *story) restorePage(who int, page commit.ID) {
 }
 
 func (s *story) purgePage(who int, page commit.ID) {
-	if s.done(s.people[who].acme().Purge(s.ctx, page.String())) {
-		s.log("%d purges page%d", who, slices.Index(s.pages, page))
-		if s.role(who, who) >= commit.Manage { // any other has only discarded a spared copy
-			s.purged[page] = true
+	w := s.people[who].acme()
+	if !s.done(w.Purge(s.ctx, page.String())) {
+		return
+	}
+	s.log("%d purges page%d", who, slices.Index(s.pages, page))
+	if s.role(who, who) < commit.Manage { // it has only discarded a spared copy
+		return
+	}
+
+	s.purged[page] = true
+	for _, twin := range s.namesakes(page) {
+		if !s.deleted[twin].IsZero() && w.Team().Fate(twin) == workspace.Purged { // merged twins go with their page
+			s.purged[twin] = true
 		}
 	}
 }

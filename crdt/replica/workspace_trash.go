@@ -54,7 +54,7 @@ func (w *Workspace) Restore(ctx context.Context, nameOrID string) (WorkspaceDoc,
 
 // Purge destroys documents in the trash now, and on each member's and keeper's device as soon as that hears of it. No
 // restore undoes that, not even a concurrent one. It needs the manage role. If one of them is not in the trash, the error is
-// [ErrUnknown], and none is purged.
+// [ErrUnknown], and none is purged. A page's merged twins go with it, unless they are in use.
 //
 // Another device with edits that the deleter lacked keeps its copy, as a spared [DeletedDoc]. Purging that needs no role.
 //

@@ -362,6 +362,61 @@ func TestTwinsFollowTheirPageThroughTheTrash(t *testing.T) {
 	})
 }
 
+func TestTwinsEndWithTheirPage(t *testing.T) {
+	ends := map[string]func(o *firm){
+		"purge":  func(o *firm) { o.expect("purge", o.ann.acme().Purge(o.ctx, "today"), nil); moment() },
+		"expiry": func(*firm) { time.Sleep(2 * trashTime) }, // of virtual time
+	}
+	for name, end := range ends {
+		t.Run(name, func(t *testing.T) {
+			inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+				o.twins(o.ann, o.bob, o.cem)
+				must.Get(o.ann.acme().Merge(o.ctx, "today"))
+				moment()
+				o.ann.discard("today")
+				end(o)
+				for i, p := range []*person{o.ann, o.bob, o.cem, o.keeper} {
+					if n := len(p.Docs()); n != 2 {
+						t.Errorf("device %d has %d documents, want the index and the plan", i, n)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestPurgeOfAPageLeavesARestoredTwin(t *testing.T) {
+	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+		o.ann.discard("today")
+		must.Get(o.ann.acme().Restore(o.ctx, ids[1]))
+		o.expect("purge", o.ann.acme().Purge(o.ctx, ids[0]), nil)
+		moment()
+		o.bob.lists("[plan today] []")
+		o.bob.merges("b [b] 1, 0 conflicts")
+	})
+}
+
+func TestPurgeOfASparedPageLeavesItsSparedTwin(t *testing.T) {
+	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
+		ids := o.twins(o.ann, o.bob)
+		o.ann.merges("b/a [b a] 2, 0 conflicts")
+		moment()
+		offline(o.bob)
+		for _, id := range ids {
+			edit(t, o.bob.open(id), set("v", "Bob's"))
+		}
+		o.ann.discard("today")
+		o.expect("purge both by ID", o.ann.acme().Purge(o.ctx, ids...), nil)
+		online(o.bob)
+		o.bob.lists("[plan] [today today]")
+
+		o.expect("discard", o.bob.acme().Purge(o.ctx, "today"), nil)
+		o.bob.lists("[plan] [today]")
+	})
+}
+
 func TestTwinsReturnIfTheirPageIsDeletedMeanwhile(t *testing.T) {
 	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
 		ids := o.twins(o.ann, o.bob)

@@ -249,8 +249,8 @@ func (w *Workspace) removeDeletion(ctx context.Context, l *workspace.Listing, id
 	})
 }
 
-// Purge destroys documents in the trash, given by their names or IDs, for all members and keepers. On this device it
-// spares no edits.
+// Purge destroys documents in the trash, given by their names or IDs, and their merged twins, for all members and keepers.
+// On this device it spares no edits.
 func (w *Workspace) Purge(ctx context.Context, namesOrIDs []string) error {
 	return w.Call(ctx, "purge documents of", func(ctx context.Context, _ *workspace.Listing) error {
 		w.index.members.SyncBriefly(ctx) // another member may have restored one
@@ -276,7 +276,23 @@ func (w *Workspace) signPurge(ctx context.Context, l *workspace.Listing, namesOr
 	}
 
 	isManager := w.me().Role >= commit.Manage && w.index.stored.CheckRemoved() == nil
-	due := slices.DeleteFunc(slices.Clone(ids), func(id commit.ID) bool {
+	due := slices.Clone(ids)
+	if isManager {
+		// Any writer can enter a merge, so a twin goes only if it is deleted too. One that is spared already stays here,
+		// since its edits are not in the page that the user may have saved.
+		isDeleted := func(twin commit.ID) bool { _, deleted := l.Deletion(twin); return deleted }
+		for _, twin := range withMerged(l, isDeleted, slices.Clone(ids)...) {
+			if slices.Contains(due, twin) {
+				continue
+			}
+			due = append(due, twin)
+			if !w.isSpared(ctx, l, twin) {
+				ids = append(ids, twin)
+			}
+		}
+	}
+
+	due = slices.DeleteFunc(due, func(id commit.ID) bool {
 		return w.Team().Fate(id) == workspace.Purged || (!isManager && w.isSpared(ctx, l, id))
 	})
 	if len(due) == 0 {

@@ -47,8 +47,8 @@ func workspaceTrashCommands(a *app) []*cobra.Command {
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			return a.ended(b.PurgeInWorkspace(cmd.Context(), args[0], args[1:]...))
 		})
-	purge.Long = "Destroy documents that are in the trash. Each member and keeper drops them as soon as it hears of\n" +
-		"this, and nothing restores them. It needs the role manage.\n\n" +
+	purge.Long = "Destroy documents that are in the trash, with their merged twins. Each member and keeper drops them as\n" +
+		"soon as it hears of this, and nothing restores them. It needs the role manage.\n\n" +
 		"A member with edits that the deleter lacked keeps the document, which its trash lists as spared.\n" +
 		"That member discards it with this command, whatever its role."
 	return []*cobra.Command{remove, trash, restore, purge}
