@@ -10,13 +10,13 @@ import (
 
 // LeaveOptions are the terms of LeaveWorkspace.
 type LeaveOptions struct {
-	Force   bool          // gives up attachments, and edits in the trash, that only the node has
+	Force   bool          // gives up attachments and edits in the trash that only the node has, and a reader's request
 	Timeout time.Duration // 0 means no limit
 }
 
 // Left is the outcome of LeaveWorkspace.
 type Left struct {
-	Asked bool           `json:"asked"` // the request to be removed is delivered; only a writer takes a reader's
+	Asked bool           `json:"asked"` // the request to be removed is delivered; false only with Force
 	Owned []WorkspaceDoc `json:"owned"` // by the member, so they need the recovery key after the removal
 }
 

@@ -115,6 +115,7 @@ func specificClasses() []class {
 		{CodeCorrupt, "", false, is(pagefiles.ErrMalformed)},
 		{CodeUsage, "", false, is(replica.ErrNoticesFull)},
 		{CodeGeneral, "repeat the command once a keeper or member has fetched them (there: p2pnode doc attachments WORKSPACE/NAME --fetch); to give them up, add --force", true, as[*replica.UnsentError]},
+		{CodeGeneral, "repeat the command when one is; to leave all the same, add --force, and ask a manager to remove you", true, is(replica.ErrNoWriter)},
 		// Keepers
 		{CodeFull, "the edits are safe on this node; repeat the command when the keeper has room", true, is(replica.ErrQuota)},
 		{CodeAuth, "to print this device's peer ID: p2pnode id", false, is(replica.ErrNotServed)},

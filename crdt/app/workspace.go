@@ -25,6 +25,8 @@ var (
 	ErrHasDocs = replica.ErrHasDocs
 	// ErrUnreachable means that no member or keeper has answered.
 	ErrUnreachable = replica.ErrUnreachable
+	// ErrNoWriter means that a reader has not left a workspace, since only a writer can take its request to be removed.
+	ErrNoWriter = replica.ErrNoWriter
 )
 
 // Workspace is a set of documents with the same members, keepers and recovery key. [CreateIn] adds a document, and

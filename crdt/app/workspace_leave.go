@@ -15,8 +15,8 @@ type UnsentError = replica.UnsentError
 
 // Left is the outcome of [Workspace.Leave].
 type Left struct {
-	// Asked means that the request to be removed is delivered. Only a writer takes that of a reader. If none was
-	// reachable, the reader must tell a manager.
+	// Asked means that the request to be removed is delivered. A reader who has left by force without that must tell
+	// a manager.
 	Asked bool
 	// Owned lists the documents that the member owns. After the removal, an owner must call [Workspace.Settle]
 	// with the recovery key, or they stay read-only.
@@ -27,7 +27,7 @@ type Left struct {
 // removes the member by itself; for a manager it takes an owner's. Stop editing before the call.
 //
 // Leave waits until another member or a keeper is online. After an error nothing is forgotten: repeat the call. It is
-// [ErrRole] for an owner, whom only [Workspace.TakeOver] replaces, or an [UnsentError].
+// [ErrRole] for an owner, whom only [Workspace.TakeOver] replaces, [ErrNoWriter] for a reader, or an [UnsentError].
 func (w *Workspace) Leave(ctx context.Context, o LeaveOptions) (Left, error) {
 	left, err := w.space.Leave(ctx, o)
 	return Left{left.Asked, workspaceDocsOf(left.Owned)}, err

@@ -27,11 +27,15 @@ func TestReaderLeavesThroughAWriter(t *testing.T) {
 	})
 }
 
-func TestReaderWhoFindsNoWriterIsTold(t *testing.T) {
+func TestReaderWhoFindsNoWriterLeavesOnlyByForce(t *testing.T) {
 	inFirm(t, commit.Read, func(t *testing.T, o *firm) {
 		offline(o.ann)
 		offline(o.bob)
-		if left := o.cem.resign(); left.Asked || len(o.cem.Docs()) > 0 {
+		refuses(t, "leaving unheard", failure(o.cem.acme().Leave(o.ctx, replica.LeaveOptions{})), replica.ErrNoWriter)
+		o.cem.lists("[plan] []")
+
+		left := must.Get(o.cem.acme().Leave(o.ctx, replica.LeaveOptions{Force: true}))
+		if left.Asked || len(o.cem.Docs()) > 0 {
 			t.Errorf("the reader has left with %v, and %d documents", left, len(o.cem.Docs()))
 		}
 	})

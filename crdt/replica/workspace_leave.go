@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,11 +11,15 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
+// ErrNoWriter means that a reader has not left a workspace, since only a writer can take its request to be removed.
+var ErrNoWriter = errors.New("no writer is online to take this reader's request to be removed")
+
 var errInvitedAgain = errors.New("the member's request to leave no longer stands")
 
 // LeaveOptions are the terms of [Workspace.Leave].
 type LeaveOptions struct {
-	// Force gives up what an [UnsentError] names. The edits of documents in use are delivered in any case.
+	// Force gives up what an [UnsentError] names, and a reader's request that no writer takes. The edits of documents in
+	// use are delivered in any case.
 	Force bool
 }
 
@@ -28,8 +33,8 @@ func (e *UnsentError) Error() string {
 
 // Left is the outcome of [Workspace.Leave].
 type Left struct {
-	// Asked means that another member or a keeper has this device's request to be removed. Only a writer takes
-	// that of a reader. If none was reachable, the reader stays a member until a manager is told.
+	// Asked means that another member or a keeper has this device's request to be removed. A reader who has left by
+	// force without that stays a member until a manager is told.
 	Asked bool
 	// Owned lists the documents that the member owns. Once it is removed, they are read-only until an owner has
 	// settled the workspace with the recovery key.
@@ -40,7 +45,8 @@ type Left struct {
 // a higher role that has those edits makes the removal while its Run runs. Stop editing before the call.
 //
 // Leave waits as [Workspace.WaitDelivered] does, and forgets nothing after an error. The request may stand by then: repeat
-// the call. The error is [crdt.ErrRole] for an owner, whom only [Workspace.TakeOver] replaces, or an [UnsentError].
+// the call. The error is [crdt.ErrRole] for an owner, whom only [Workspace.TakeOver] replaces, [ErrNoWriter] for a reader,
+// or an [UnsentError].
 //
 // A manager's linked device asks only for its own removal. The person's first device asks for all.
 func (w *Workspace) Leave(ctx context.Context, o LeaveOptions) (left Left, err error) {
@@ -60,6 +66,9 @@ func (w *Workspace) Leave(ctx context.Context, o LeaveOptions) (left Left, err e
 
 		if !left.Asked && w.inner.Team().Role(me) == commit.Read {
 			left.Asked = w.inner.AskThroughWriter(ctx)
+			if !left.Asked && !o.Force {
+				return cmp.Or(ctx.Err(), ErrNoWriter)
+			}
 		}
 
 		docs := slices.Concat(w.inner.InUse(ctx, l), w.inner.InTrash(ctx, l))

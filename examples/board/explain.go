@@ -26,6 +26,8 @@ func explain(err error) string {
 		return "that is not this workspace's recovery key; copy all of it, and paste it again"
 	case errors.Is(err, app.ErrUnreachable), errors.Is(err, context.DeadlineExceeded):
 		return "no other member answers; try again when one is online"
+	case errors.Is(err, app.ErrNoWriter):
+		return "no member who can edit is online to take your request; try again when one is"
 	case unsent:
 		return "only you have some attachments, or edits of a board in the trash; restore that board or wait for Synced, and try again"
 	}

@@ -30,8 +30,9 @@ func workspaceLeaveCommand(a *app) *cobra.Command {
 	cmd.Long = "Wait until another member or a keeper has all your edits and your request to be removed, and then\n" +
 		"delete the workspace from this node. A manager's daemon removes you; for a manager it takes an owner's.\n" +
 		"Print \"owned ID NAME\" for each document that you own, which then needs the recovery key.\n\n" +
-		"The command fails if only this node is known to have an attachment, or edits in the trash."
-	cmd.Flags().BoolVar(&o.Force, "force", false, "give up attachments, and edits in the trash, that only this node has")
+		"The command fails if only this node is known to have an attachment, or edits in the trash.\n" +
+		"For a reader it also fails if no writer is online to take the request."
+	cmd.Flags().BoolVar(&o.Force, "force", false, "give up attachments and edits in the trash that only this node has, and a reader's request")
 	cmd.Flags().Var(&timeout, "timeout", "give up after this long, such as 30s")
 	return cmd
 }
