@@ -33,7 +33,7 @@ type Creation struct {
 
 // WorkspaceDelivery lists what only the node is known to have of a workspace.
 type WorkspaceDelivery struct {
-	Delivered   bool           `json:"delivered"`   // Undelivered is empty
+	Delivered   bool           `json:"delivered"`   // both lists are empty
 	Undelivered []WorkspaceDoc `json:"undelivered"` // no member or keeper has just confirmed their edits
 	Unsent      []WorkspaceDoc `json:"unsent"`      // none is known to have one of their attachments
 }
@@ -63,8 +63,8 @@ func (c *Client) WorkspaceDelivery(ctx context.Context, workspace string) (Works
 	return get[WorkspaceDelivery](ctx, c, "workspace/delivery", url.Values{"workspace": {workspace}})
 }
 
-// WaitWorkspaceDelivered waits until other members or keepers have the edits of all documents of a workspace. A timeout of 0
-// means no limit.
+// WaitWorkspaceDelivered waits until other members or keepers have the edits and attachments of a workspace, as
+// [replica.Workspace.WaitSent] does. A timeout of 0 means no limit.
 func (c *Client) WaitWorkspaceDelivered(ctx context.Context, workspace string, timeout time.Duration) error {
 	return c.command(ctx, "workspace/wait", withTimeout(url.Values{"workspace": {workspace}}, timeout))
 }
@@ -104,9 +104,9 @@ func workspaceCreator(ctx context.Context, r *request, w *replica.Workspace) (an
 
 func workspaceDelivery(ctx context.Context, _ *request, w *replica.Workspace) (any, error) {
 	d, err := w.Delivery(ctx)
-	return WorkspaceDelivery{len(d.Undelivered) == 0, convert(d.Undelivered, workspaceDocOf), convert(d.Unsent, workspaceDocOf)}, err
+	return WorkspaceDelivery{len(d.Undelivered)+len(d.Unsent) == 0, convert(d.Undelivered, workspaceDocOf), convert(d.Unsent, workspaceDocOf)}, err
 }
 
 func workspaceWaitDelivered(ctx context.Context, _ *request, w *replica.Workspace) (any, error) {
-	return nil, w.WaitDelivered(ctx)
+	return nil, w.WaitSent(ctx)
 }

@@ -114,7 +114,7 @@ func specificClasses() []class {
 		{CodeUsage, "to delete it with all its documents: p2pnode workspace forget WORKSPACE", false, is(replica.ErrHasDocs)},
 		{CodeCorrupt, "", false, is(pagefiles.ErrMalformed)},
 		{CodeUsage, "", false, is(replica.ErrNoticesFull)},
-		{CodeGeneral, "repeat the command once a keeper or member has fetched them (there: p2pnode doc attachments WORKSPACE/NAME --fetch); to give them up, add --force", true, as[*replica.UnsentError]},
+		{CodeGeneral, "run the daemon until a member or keeper has them, and repeat the command; a member gets attachments with p2pnode doc attachments NAME --fetch; leave and forget give them up with --force", true, as[*replica.UnsentError]},
 		{CodeGeneral, "repeat the command when one is; to leave all the same, add --force, and ask a manager to remove you", true, is(replica.ErrNoWriter)},
 		// Keepers
 		{CodeFull, "the edits are safe on this node; repeat the command when the keeper has room", true, is(replica.ErrQuota)},

@@ -69,6 +69,7 @@ func workspaceMethods() []method {
 		{"replica.Workspace.VoidRemovals", 0, nil},
 		{"replica.Workspace.WaitDelivered", 0, nil},
 		{"replica.Workspace.WaitKept", mayFail, nil},
+		{"replica.Workspace.WaitSent", 0, nil},
 		{"replica.Workspace.Watch", varies | waits, nil},
 	}
 }

@@ -62,6 +62,10 @@ func (w *Workspace) AddDevice(ctx context.Context, card string) (ticket string, 
 // ends while a keeper refuses, the error names it, and also matches [ErrQuota], [ErrNotServed] or [ErrKeeperFailed].
 func (w *Workspace) WaitDelivered(ctx context.Context) error { return w.space.WaitDelivered(ctx) }
 
+// WaitSent is [Workspace.WaitDelivered] for the attachments too. It waits for a keeper to fetch them. Without a keeper the
+// error is an [UnsentError], unless members have them already.
+func (w *Workspace) WaitSent(ctx context.Context) error { return w.space.WaitSent(ctx) }
+
 // WorkspaceStatus says how far a workspace is synced. Documents in the trash need no delivery.
 type WorkspaceStatus struct {
 	// Delivered means that other devices have just confirmed all edits, or that there is no other member or keeper.

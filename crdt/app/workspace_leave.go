@@ -9,8 +9,8 @@ import (
 // LeaveOptions are the terms of [Workspace.Leave].
 type LeaveOptions = replica.LeaveOptions
 
-// UnsentError means that this device has not left a workspace, since it may have the only copy of an attachment, or of
-// edits in the trash. Wait until a keeper or member has fetched them, or set LeaveOptions.Force.
+// UnsentError means that this device may have the only copy of some edits or attachments. Repeat the call once a keeper
+// or member has them. LeaveOptions.Force and Forget give them up.
 type UnsentError = replica.UnsentError
 
 // Left is the outcome of [Workspace.Leave].

@@ -41,6 +41,22 @@ func TestWorkspaceTakesAReadersPhone(t *testing.T) {
 	}
 }
 
+func TestWaitSentNeedsACopyOfAnAttachment(t *testing.T) {
+	x := newTeam(t, app.Write)
+	plan := must(app.CreateIn[Card](x.ctx, x.bob, "plan"))
+	blob := must(plan.Attach(x.ctx, strings.NewReader("content"), "file"))
+	update(x.ctx, plan, func(c *Card) { c.File = blob })
+	err := x.bob.WaitSent(x.ctx)
+	if unsent, ok := errors.AsType[*app.UnsentError](err); !ok || unsent.Docs[0].Name != "plan" {
+		t.Fatalf("wait while only Bob has the attachment: %v", err)
+	}
+
+	file := must(must(app.LoadIn[Card](x.ctx, x.ann, "plan")).OpenAttachment(x.ctx, blob))
+	must(io.ReadAll(file))
+	check(file.Close())
+	check(x.bob.WaitSent(x.ctx))
+}
+
 func TestWorkspaceStatusNamesAnUnsentAttachment(t *testing.T) {
 	x := newTeam(t, app.Write)
 	plan := must(app.CreateIn[Card](x.ctx, x.bob, "plan"))

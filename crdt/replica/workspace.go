@@ -211,14 +211,16 @@ func (w *Workspace) WaitKept(ctx context.Context) error {
 		if err := w.index.WaitKept(ctx); err != nil {
 			return err
 		}
-		return w.inner.ForUnkept(ctx, func(doc *spaces.Doc) error {
-			d, err := w.index.replica.Lookup(doc.ID())
-			if err != nil {
-				return err
-			}
-			return d.WaitKept(ctx)
-		})
+		return w.inner.ForUnkept(ctx, func(doc *spaces.Doc) error { return w.waitKept(ctx, doc) })
 	})
+}
+
+func (w *Workspace) waitKept(ctx context.Context, doc *spaces.Doc) error {
+	d, err := w.index.replica.Lookup(doc.ID())
+	if err != nil {
+		return err
+	}
+	return d.WaitKept(ctx)
 }
 
 // Forget deletes the workspace and its documents from this device, as [Replica.Forget] does. The device stays a member.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/p2pnode/p2pnode/crdt/replica/internal/roster"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/spaces"
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
@@ -16,6 +17,25 @@ const deliveryTime = 3 * time.Second
 // have emptied. Different members may have different documents. The error names those that have failed.
 func (w *Workspace) WaitDelivered(ctx context.Context) error {
 	return w.inner.Call(ctx, "deliver", w.deliverAll)
+}
+
+// WaitSent is [Workspace.WaitDelivered] for the attachments too. A keeper fetches those by itself, so the call waits for
+// that as [Doc.WaitKept] does. A member may never fetch one, so without a keeper the error is an [UnsentError], once the
+// edits are delivered.
+func (w *Workspace) WaitSent(ctx context.Context) error {
+	return w.inner.Call(ctx, "deliver", func(ctx context.Context, l *workspace.Listing) error {
+		if err := w.deliverAll(ctx, l); err != nil {
+			return err
+		}
+		unsent := w.withUnsent(ctx, w.inner.InUse(ctx, l))
+		if len(unsent) == 0 {
+			return ctx.Err()
+		}
+		if !slices.ContainsFunc(w.inner.Team().Members, roster.IsKeeper) {
+			return &UnsentError{w.inner.Entries(l, unsent)}
+		}
+		return spaces.ForSome(ctx, l, unsent, func(doc *spaces.Doc) error { return w.waitKept(ctx, doc) })
+	})
 }
 
 func (w *Workspace) deliverAll(ctx context.Context, l *workspace.Listing) error {

@@ -23,12 +23,11 @@ type LeaveOptions struct {
 	Force bool
 }
 
-// UnsentError means that this device has not left a workspace, since it may have the only copy of an attachment, or of
-// edits in the trash.
+// UnsentError means that this device may have the only copy of some edits or attachments of these documents.
 type UnsentError struct{ Docs []WorkspaceDoc }
 
 func (e *UnsentError) Error() string {
-	return "no other device is known to have an attachment, or edits in the trash, of " + spaces.NamesOf(e.Docs)
+	return "no other device is known to have all edits and attachments of " + spaces.NamesOf(e.Docs)
 }
 
 // Left is the outcome of [Workspace.Leave].

@@ -116,6 +116,20 @@ func TestLeaveNamesAnUnsentAttachment(t *testing.T) {
 	})
 }
 
+func TestWaitSentWaitsForTheKeeper(t *testing.T) {
+	inFirm(t, commit.Write, func(t *testing.T, o *firm) {
+		o.bob.stop()
+		o.bob.run(2, replica.Options{HasUnsent: func(_ context.Context, d *replica.Doc) bool { return d.ID() == o.plan }})
+		offline(o.keeper)
+		moment()
+		o.expect("deliver the edits", o.bob.acme().WaitDelivered(o.ctx), nil)
+		refuses(t, "a wait without the keeper", o.bob.acme().WaitSent(o.briefly()), context.DeadlineExceeded)
+
+		online(o.keeper)
+		o.expect("wait", o.bob.acme().WaitSent(o.ctx), nil)
+	})
+}
+
 // Cem gives a puppet the person of Bob, a fellow manager, and has it ask to leave.
 func TestLeaveRemovesNoOtherManager(t *testing.T) {
 	inFirm(t, commit.Manage, func(t *testing.T, o *firm) {

@@ -52,16 +52,14 @@ func workspaceDeliveryCommand(a *app) *cobra.Command {
 			return a.Result(d, func() error { return a.printDelivery(d) })
 		})
 	cmd.Long = "Ask the connected members and keepers what they have. Print \"undelivered ID NAME\" for each document\n" +
-		"whose edits none confirms, or else \"delivered\". Then print \"unsent ID NAME\" for each with an attachment\n" +
-		"that no other device is known to have. Documents in the trash are left out."
+		"whose edits none confirms, and \"unsent ID NAME\" for each with an attachment that no other device is\n" +
+		"known to have. If there is neither, print \"delivered\". Documents in the trash are left out."
 	return cmd
 }
 
 func (a *app) printDelivery(d control.WorkspaceDelivery) error {
 	if d.Delivered {
-		if err := a.Println("delivered"); err != nil {
-			return err
-		}
+		return a.Println("delivered")
 	}
 	return cmp.Or(a.printDocs("undelivered", d.Undelivered), a.printDocs("unsent", d.Unsent))
 }
@@ -78,10 +76,13 @@ func (a *app) printDocs(word string, docs []control.WorkspaceDoc) error {
 
 func workspaceWaitCommand(a *app) *cobra.Command {
 	var timeout env.DurationFlag
-	cmd := a.docAt(env.Writes(), "wait WORKSPACE", "Wait until other members or keepers have the edits of all documents", cobra.ExactArgs(1),
+	cmd := a.docAt(env.Writes(), "wait WORKSPACE", "Wait until other members or keepers have all edits and attachments", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
 			return a.ended(b.WaitWorkspaceDelivered(cmd.Context(), args[0], time.Duration(timeout)))
 		})
+	cmd.Long = "Wait until other members or keepers have the edits and attachments of all documents outside the trash.\n" +
+		"A member fetches an attachment only to read it. So in a workspace without a keeper, the command delivers\n" +
+		"the edits, and then fails if an attachment is only on this node."
 	cmd.Flags().Var(&timeout, "timeout", "give up after this long, such as 30s")
 	return cmd
 }
