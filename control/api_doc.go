@@ -92,6 +92,7 @@ func (c *Client) CreatePrivateDoc(ctx context.Context, name, recoveryCard string
 }
 
 // ForkPrivateDoc is ForkDoc for a private copy of a document of either version. recoveryCard is as in CreatePrivateDoc.
+// The node first fetches the attachments that it lacks. MissingAttachments lists those that it could not get.
 func (c *Client) ForkPrivateDoc(ctx context.Context, doc, name, recoveryCard string, heads ...string) (PrivateDoc, error) {
 	return c.postPrivate(ctx, "doc/fork-private", url.Values{"doc": {doc}, "name": {name}, "head": heads}, recoveryCard)
 }
@@ -227,9 +228,16 @@ func (s *server) docForkPrivate(ctx context.Context, r *request) (any, error) {
 	heads := r.heads()
 	return s.newPrivate(ctx, r, func(_ *replica.Replica, o replica.PrivateOptions) (*replica.Doc, error) {
 		d, err := s.openDoc(ctx, r)
+		if err == nil && len(heads) == 0 { // an index can have a saved version, like any document
+			err = refuseWorkspace(r, d, "fork")
+		}
 		if err != nil {
 			return nil, err
 		}
+
+		// Only the source's members have its attachments, and they are no members of the fork. One that is lost must not
+		// keep the user from saving the rest, so doc/attachments/missing reports the failures.
+		_ = s.node.FetchAttachments(ctx, d.ID())
 		return d.ForkPrivate(ctx, r.text("name"), o, heads...)
 	})
 }

@@ -208,7 +208,10 @@ func (s *server) blobAt(ctx context.Context, d *replica.Doc, path []string) (com
 }
 
 // docAttachments lists the visible attachments by path, and then the other roots that the history lists.
-func (s *server) docAttachments(ctx context.Context, _ *request, d *replica.Doc) (any, error) {
+func (s *server) docAttachments(ctx context.Context, r *request, d *replica.Doc) (any, error) {
+	if err := refuseWorkspace(r, d, "list the attachments of"); err != nil {
+		return nil, err
+	}
 	status, err := s.node.Attachments(ctx, d.ID())
 	if err != nil {
 		return nil, err
@@ -262,7 +265,10 @@ func (s *server) docMissingAttachments(ctx context.Context, r *request) (any, er
 	return nil, nil
 }
 
-func (s *server) docFetchAttachments(ctx context.Context, _ *request, d *replica.Doc) (any, error) {
+func (s *server) docFetchAttachments(ctx context.Context, r *request, d *replica.Doc) (any, error) {
+	if err := refuseWorkspace(r, d, "fetch the attachments of"); err != nil {
+		return nil, err
+	}
 	return nil, s.node.FetchAttachments(ctx, d.ID())
 }
 
@@ -273,6 +279,9 @@ func (s *server) docAttachmentPolicy(ctx context.Context, r *request) (any, erro
 	}
 	d, err := s.openDoc(ctx, r)
 	if err != nil {
+		return nil, err
+	}
+	if err := refuseWorkspace(r, d, "set the policy for the attachments of"); err != nil {
 		return nil, err
 	}
 	return nil, s.node.SetFetchAttachments(ctx, d.ID(), policy == PolicyAll)

@@ -65,15 +65,23 @@ func (c *Client) ImportWorkspace(ctx context.Context, workspace, dir string) (im
 	return imported, err
 }
 
+// refuseWorkspace fails for an action that, given a workspace, would reach only its index.
+func refuseWorkspace(r *request, d *replica.Doc, action string) error {
+	if !d.IsWorkspace() {
+		return nil
+	}
+	return &Error{Code: CodeUsage, Message: fmt.Sprintf("%s %s: it is a workspace", action, r.text("doc")),
+		Hint: "name one of its documents as WORKSPACE/NAME; to fetch and copy all: p2pnode workspace export"}
+}
+
 // openForCopy opens the request's document, and fetches the attachments that the members of a copy could get nowhere else.
 func (s *server) openForCopy(ctx context.Context, r *request) (*replica.Doc, error) {
 	d, err := s.openDoc(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	if d.IsWorkspace() {
-		return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("copy %s: it is a workspace", r.text("doc")),
-			Hint: "name one of its documents as WORKSPACE/NAME; to copy all: p2pnode workspace export"}
+	if err := refuseWorkspace(r, d, "copy"); err != nil {
+		return nil, err
 	}
 	if err := pagefiles.FetchAttachments(ctx, s.node, d); err != nil {
 		return nil, fmt.Errorf("copy %s: %w", r.text("doc"), err)

@@ -94,10 +94,15 @@ func docForkCommand(a *app) *cobra.Command {
 				return err
 			}
 			a.checkRecoverable(ctx, b, from) // the user may have meant a saved version
+			if len(a.NameMissing(ctx, b, "the fork", d.ID)) > 0 {
+				return &control.Error{Code: control.CodePartial, Message: "fork " + from + ": some attachments could not be fetched",
+					Hint: "keep the original until this works, with the daemon and a member or keeper online: p2pnode doc attachments " + d.ID + " --fetch"}
+			}
 			return nil
 		})
 	cmd.Long = "Create a document from the content of another and print its ID. With HEAD commits, the copy\n" +
-		"starts from that version. The copy has no history, and this node is its only member.\n\n" + privateHelp + "\n\n" +
+		"starts from that version. The copy has no history, and this node is its only member. The daemon first\n" +
+		"fetches the attachments that this node lacks. If one stays missing, it is named, and the exit code is 3.\n\n" + privateHelp + "\n\n" +
 		"The copy is private only with --private, which a private document needs. That makes a public\n" +
 		"document private, or changes a recovery key.\n\n" +
 		"A fork also recovers edits that a removed manager has voided: \"p2pnode doc ls\" prints the\n" +
