@@ -80,9 +80,14 @@ func (c *Client) ForkDoc(ctx context.Context, doc, name string, heads ...string)
 	return post[Doc](ctx, c, "doc/fork", url.Values{"doc": {doc}, "name": {name}, "head": heads})
 }
 
-// ForgetDoc removes a document from the node, given by its name or ID.
+// ForgetDoc removes a document from the node, given by its name or ID. It refuses as [replica.Replica.ForgetIfSent] does.
 func (c *Client) ForgetDoc(ctx context.Context, doc string) error {
 	return c.command(ctx, "doc/forget", url.Values{"doc": {doc}})
+}
+
+// ForceForgetDoc is ForgetDoc, but gives up the edits and attachments that no other device has.
+func (c *Client) ForceForgetDoc(ctx context.Context, doc string) error {
+	return c.command(ctx, "doc/forget", url.Values{"doc": {doc}, "force": {"true"}})
 }
 
 // CreatePrivateDoc creates a private document, which has version 2. The name may be empty. recoveryCard is the card of
@@ -190,7 +195,14 @@ func (s *server) docFork(ctx context.Context, r *request) (any, error) {
 
 // docForget removes a document from this node.
 func (s *server) docForget(ctx context.Context, r *request, docs *replica.Replica) (any, error) {
-	return nil, docs.Forget(ctx, r.text("doc"))
+	forget := docs.ForgetIfSent
+	if r.flag("force") {
+		forget = docs.Forget
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	return nil, forget(ctx, r.text("doc"))
 }
 
 // recovery reads the card of a recovery key. Without one, it generates a key and also returns its text.

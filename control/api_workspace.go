@@ -120,9 +120,14 @@ func (c *Client) WaitWorkspaceKept(ctx context.Context, workspace string, timeou
 	return c.command(ctx, "workspace/keeper/wait", withTimeout(url.Values{"workspace": {workspace}}, timeout))
 }
 
-// ForgetWorkspace removes a workspace and its documents from the node.
+// ForgetWorkspace removes a workspace and its documents from the node. It refuses as ForgetDoc does.
 func (c *Client) ForgetWorkspace(ctx context.Context, workspace string) error {
 	return c.command(ctx, "workspace/forget", url.Values{"workspace": {workspace}})
+}
+
+// ForceForgetWorkspace is ForgetWorkspace, but gives up the edits and attachments that no other device has.
+func (c *Client) ForceForgetWorkspace(ctx context.Context, workspace string) error {
+	return c.command(ctx, "workspace/forget", url.Values{"workspace": {workspace}, "force": {"true"}})
 }
 
 // onWorkspace passes f the request's workspace.
@@ -271,6 +276,13 @@ func workspaceWaitKept(ctx context.Context, _ *request, w *replica.Workspace) (a
 	return nil, w.WaitKept(ctx)
 }
 
-func workspaceForget(ctx context.Context, _ *request, w *replica.Workspace) (any, error) {
-	return nil, w.Forget(ctx)
+func workspaceForget(ctx context.Context, r *request, w *replica.Workspace) (any, error) {
+	forget := w.ForgetIfSent
+	if r.flag("force") {
+		forget = w.Forget
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	return nil, forget(ctx)
 }

@@ -9,7 +9,7 @@ import (
 
 // Revision is this build's revision of the API. It rises whenever the client comes to need a new route, parameter or
 // field, so unlike a release's number it also orders development builds. Release 0.6.0 has revision 0.
-const Revision = 4
+const Revision = 5
 
 // A daemon ignores parameters and headers that it does not know, but no daemon serves a path that it does not know. So
 // a client names its revision in the path, as in /api/v1/rev/1/add. An older daemon then refuses each request before it

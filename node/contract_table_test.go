@@ -234,6 +234,7 @@ var baseMethods = []method{
 	{"replica.Replica.CreatePublic", 0, func(f *fixture) []any { return []any{rand.Text(), f.members()} }},
 	{"replica.Replica.Docs", 0, nil},
 	{"replica.Replica.Forget", 0, func(f *fixture) []any { return []any{f.newDoc(f.n).Name()} }},
+	{"replica.Replica.ForgetIfSent", 0, func(f *fixture) []any { return []any{f.newDoc(f.n).Name()} }},
 	{"replica.Replica.Import", 0, func(f *fixture) []any { return []any{f.docArchive(), rand.Text()} }},
 	{"replica.Replica.Join", 0, func(f *fixture) []any { return []any{f.docTicket(), rand.Text()} }},
 	{"replica.Replica.Online", reports, nil},

@@ -45,6 +45,7 @@ func workspaceMethods() []method {
 		{"replica.Workspace.Delivery", 0, nil},
 		{"replica.Workspace.Docs", varies, nil},
 		{"replica.Workspace.Forget", varies, nil},
+		{"replica.Workspace.ForgetIfSent", varies, nil},
 		{"replica.Workspace.FormerMembers", 0, nil},
 		{"replica.Workspace.Index", varies | reports, nil},
 		{"replica.Workspace.Leave", mayFail, with(replica.LeaveOptions{})},

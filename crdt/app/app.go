@@ -272,6 +272,12 @@ func namesOf(docs []*replica.Doc) (names []string) {
 // Forget deletes a document from this device, with any edits that no other has received.
 func (a *App) Forget(ctx context.Context, nameOrID string) error { return a.docs.Forget(ctx, nameOrID) }
 
+// ForgetIfSent is [App.Forget], but fails with an [UnsentError] if the document has other members or keepers, and none is
+// known to have this device's edits and attachments.
+func (a *App) ForgetIfSent(ctx context.Context, nameOrID string) error {
+	return a.docs.ForgetIfSent(ctx, nameOrID)
+}
+
 // LinkDevice returns a ticket for [App.JoinDevice] on another device of the same person. From then on, both get each
 // other's documents. The ticket is secret, and valid for 15 minutes.
 func (a *App) LinkDevice(ctx context.Context) (ticket string, err error) {

@@ -206,3 +206,6 @@ func (w *Workspace) WaitKept(ctx context.Context) error { return w.space.WaitKep
 
 // Forget deletes the workspace and its documents from this device, with any edits that no other has received.
 func (w *Workspace) Forget(ctx context.Context) error { return w.space.Forget(ctx) }
+
+// ForgetIfSent is [Workspace.Forget] on the terms of [App.ForgetIfSent].
+func (w *Workspace) ForgetIfSent(ctx context.Context) error { return w.space.ForgetIfSent(ctx) }

@@ -90,7 +90,7 @@ func (w *Workspace) handIn(ctx context.Context, l *workspace.Listing, o LeaveOpt
 	// The others may have dropped a deleted document, and fetch an attachment only if they choose. So neither is awaited.
 	trash := w.inner.InTrash(ctx, l)
 	undelivered := w.offerBriefly(ctx, l, trash)
-	docs := slices.DeleteFunc(slices.Concat(w.inner.InUse(ctx, l), trash), func(d *spaces.Doc) bool { return slices.Contains(undelivered, d) })
+	docs := without(slices.Concat(w.inner.InUse(ctx, l), trash), undelivered)
 	if unsent := slices.Concat(undelivered, w.withUnsent(ctx, docs)); len(unsent) > 0 && !o.Force {
 		return &UnsentError{w.inner.Entries(l, unsent)}
 	}
@@ -102,6 +102,11 @@ func (w *Workspace) handIn(ctx context.Context, l *workspace.Listing, o LeaveOpt
 		return err
 	}
 	return w.deliverAll(ctx, l)
+}
+
+// without returns those of some documents that are not among the others.
+func without(docs, others []*spaces.Doc) []*spaces.Doc {
+	return slices.DeleteFunc(slices.Clone(docs), func(d *spaces.Doc) bool { return slices.Contains(others, d) })
 }
 
 // offerBriefly delivers documents for up to deliveryTime, and returns those that no member confirms afterwards.

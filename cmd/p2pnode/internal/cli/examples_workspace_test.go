@@ -41,7 +41,7 @@ func workspaceExampleSetup(command string) []string {
 	case "import":
 		return append(acme, `p2pnode workspace create old`, `p2pnode workspace add old plan`, `p2pnode workspace export old acme-files`)
 	case "leave":
-		return []string{`p2pnode workspace forget acme || true`, `p2pnode --repo "$REMOTE" workspace create left`,
+		return []string{`p2pnode workspace forget acme --force || true`, `p2pnode --repo "$REMOTE" workspace create left`,
 			`p2pnode workspace join "$(p2pnode --repo "$REMOTE" workspace share left --role write)" --name acme`}
 	case "take-over":
 		return []string{noDaemon, `p2pnode --repo ../founder workspace create acme 2> recovery.txt`,

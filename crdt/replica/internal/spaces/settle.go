@@ -35,7 +35,7 @@ func (w *Workspace) Pending(ctx context.Context) (list []PendingDoc, err error) 
 		me, _ := w.Team().Members.Find(w.index.set.Author)
 		isReader := me.Role == commit.Read && !me.Keeper
 		for _, d := range w.Present(ctx, l) {
-			if w.isSpared(ctx, l, d.id) { // no manager has it
+			if w.IsSpared(ctx, l, d.id) { // no manager has it
 				continue
 			}
 			need, _, err := w.inspect(ctx, d, w.actor())

@@ -17,8 +17,8 @@ import (
 
 var errPurged = fmt.Errorf("%w: a manager has purged it, and it stays here only for your edits; copy it into a new document, and then purge it", store.ErrUnknown)
 
-// isSpared reports whether a document is gone, and stays on this device for its edits.
-func (w *Workspace) isSpared(ctx context.Context, l *workspace.Listing, id commit.ID) bool {
+// IsSpared reports whether a document is gone, and stays on this device for its edits.
+func (w *Workspace) IsSpared(ctx context.Context, l *workspace.Listing, id commit.ID) bool {
 	return w.isGone(ctx, l, id) && w.hasUnseenWork(ctx, id)
 }
 

@@ -286,14 +286,14 @@ func (w *Workspace) signPurge(ctx context.Context, l *workspace.Listing, namesOr
 				continue
 			}
 			due = append(due, twin)
-			if !w.isSpared(ctx, l, twin) {
+			if !w.IsSpared(ctx, l, twin) {
 				ids = append(ids, twin)
 			}
 		}
 	}
 
 	due = slices.DeleteFunc(due, func(id commit.ID) bool {
-		return w.Team().Fate(id) == workspace.Purged || (!isManager && w.isSpared(ctx, l, id))
+		return w.Team().Fate(id) == workspace.Purged || (!isManager && w.IsSpared(ctx, l, id))
 	})
 	if len(due) == 0 {
 		return ids, nil

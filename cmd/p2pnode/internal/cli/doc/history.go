@@ -81,10 +81,21 @@ func (a *app) exportDoc(ctx context.Context, b *env.Backend, doc, name string) e
 	return cmp.Or(f.Commit(), verdict)
 }
 
+const (
+	forgetForceUsage = "give up the edits and attachments that only this node has"
+	forgetHelp       = "If there are other members or keepers, the command fails unless one of them is known to have this\n" +
+		"node's edits and attachments."
+)
+
 func docForgetCommand(a *app) *cobra.Command {
-	return a.docAt(env.Writes(), "forget NAME", "Remove a document from this node, including unsynced local edits", cobra.ExactArgs(1),
+	var force bool
+	cmd := a.docAt(env.Writes(), "forget NAME", "Remove a document from this node", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
-			err := b.ForgetDoc(cmd.Context(), args[0])
+			forget := b.ForgetDoc
+			if force {
+				forget = b.ForceForgetDoc
+			}
+			err := forget(cmd.Context(), args[0])
 			if e := control.Explain(err); e == nil || e.Code != control.CodeFull {
 				return err
 			}
@@ -97,6 +108,9 @@ func docForgetCommand(a *app) *cobra.Command {
 			a.Warn("the document is forgotten, but the disk is too full to erase its bytes; the next start with more free space does that")
 			return nil
 		})
+	cmd.Long = "Remove a document from this node, and erase it from the repo's files.\n\n" + forgetHelp
+	cmd.Flags().BoolVar(&force, "force", false, forgetForceUsage)
+	return cmd
 }
 
 func docRebuildCommand(a *app) *cobra.Command {

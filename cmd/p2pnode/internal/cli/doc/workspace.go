@@ -100,12 +100,17 @@ func workspaceChangeCommands(a *app) []*cobra.Command {
 			return a.ended(b.UnlistInWorkspace(cmd.Context(), args[0], args[1]))
 		})
 
+	var force bool
 	forget := a.docAt(env.Writes(), "forget WORKSPACE", "Delete a workspace and its documents from this node", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, b *env.Backend, args []string) error {
+			if force {
+				return a.ended(b.ForceForgetWorkspace(cmd.Context(), args[0]))
+			}
 			return a.ended(b.ForgetWorkspace(cmd.Context(), args[0]))
 		})
-	forget.Long = "Delete a workspace and its documents from this node, with any edits that no other has received.\n" +
-		"The device stays a member until a manager removes it."
+	forget.Long = "Delete a workspace and its documents from this node. The device stays a member until a manager\n" +
+		"removes it.\n\n" + forgetHelp
+	forget.Flags().BoolVar(&force, "force", false, forgetForceUsage)
 	return []*cobra.Command{add, rename, unlist, forget}
 }
 

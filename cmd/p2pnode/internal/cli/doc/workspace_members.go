@@ -175,7 +175,7 @@ func incomplete(workspace string, s control.WorkspaceStatus) error {
 		hint = "on an owner's device: p2pnode workspace settle WORKSPACE --key-file FILE"
 	case replica.NeedCopy:
 		hint = fmt.Sprintf("a demotion or removal has voided the document's entry; save its content: p2pnode doc fork --private %[1]s NEW; "+
-			"then: p2pnode doc forget %[1]s", s.Pending[0].ID)
+			"then: p2pnode doc forget --force %[1]s", s.Pending[0].ID)
 	case replica.NeedFetch:
 		hint = "keep the daemon running; after a recovery: p2pnode workspace settle WORKSPACE --key-file FILE; " +
 			"to give up a document that no member has: p2pnode workspace unlist WORKSPACE NAME"
