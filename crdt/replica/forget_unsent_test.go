@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/p2pnode/p2pnode/crdt/commit"
@@ -103,8 +104,13 @@ func TestForgetIfSentOfAPublicDocument(t *testing.T) {
 
 		absent := bob.create("absent").ID().String()
 		offline(bob)
-		ann.open(absent)
+		opened := make(chan error, 1)
+		go func() { opened <- failure(ann.Open(l.briefly(), absent)) }()
+		synctest.Wait()
 		l.expect("forget what has not arrived", ann.ForgetIfSent(l.ctx, absent), nil)
+		if err := <-opened; err == nil {
+			l.t.Error("a forgotten document has opened")
+		}
 		online(bob)
 
 		notes := ann.create("notes", writer(2))
