@@ -36,7 +36,7 @@ func (w *Workspace) ForgetIfSent(ctx context.Context) error {
 	err := w.inner.Call(ctx, "forget", func(ctx context.Context, l *workspace.Listing) error {
 		return w.checkSent(ctx, l, slices.Concat([]*spaces.Doc{w.inner.Index()}, w.inner.InUse(ctx, l), w.inner.InTrash(ctx, l)))
 	})
-	if err != nil && w.index.stored.Damage() == nil {
+	if err != nil {
 		return err
 	}
 	return w.Forget(ctx)
