@@ -80,9 +80,14 @@ func (c *Client) ForkDoc(ctx context.Context, doc, name string, heads ...string)
 	return post[Doc](ctx, c, "doc/fork", url.Values{"doc": {doc}, "name": {name}, "head": heads})
 }
 
-// ForgetDoc removes a document from the node, given by its name or ID.
+// ForgetDoc removes a document from the node, given by its name or ID. It refuses as [replica.Replica.ForgetIfSent] does.
 func (c *Client) ForgetDoc(ctx context.Context, doc string) error {
 	return c.command(ctx, "doc/forget", url.Values{"doc": {doc}})
+}
+
+// ForceForgetDoc is ForgetDoc, but gives up the edits and attachments that no other device has.
+func (c *Client) ForceForgetDoc(ctx context.Context, doc string) error {
+	return c.command(ctx, "doc/forget", url.Values{"doc": {doc}, "force": {"true"}})
 }
 
 // CreatePrivateDoc creates a private document, which has version 2. The name may be empty. recoveryCard is the card of
@@ -92,6 +97,7 @@ func (c *Client) CreatePrivateDoc(ctx context.Context, name, recoveryCard string
 }
 
 // ForkPrivateDoc is ForkDoc for a private copy of a document of either version. recoveryCard is as in CreatePrivateDoc.
+// The node first fetches the attachments that it lacks. MissingAttachments lists those that it could not get.
 func (c *Client) ForkPrivateDoc(ctx context.Context, doc, name, recoveryCard string, heads ...string) (PrivateDoc, error) {
 	return c.postPrivate(ctx, "doc/fork-private", url.Values{"doc": {doc}, "name": {name}, "head": heads}, recoveryCard)
 }
@@ -189,7 +195,14 @@ func (s *server) docFork(ctx context.Context, r *request) (any, error) {
 
 // docForget removes a document from this node.
 func (s *server) docForget(ctx context.Context, r *request, docs *replica.Replica) (any, error) {
-	return nil, docs.Forget(ctx, r.text("doc"))
+	forget := docs.ForgetIfSent
+	if r.flag("force") {
+		forget = docs.Forget
+	}
+	if r.err != nil {
+		return nil, r.err
+	}
+	return nil, forget(ctx, r.text("doc"))
 }
 
 // recovery reads the card of a recovery key. Without one, it generates a key and also returns its text.
@@ -227,9 +240,16 @@ func (s *server) docForkPrivate(ctx context.Context, r *request) (any, error) {
 	heads := r.heads()
 	return s.newPrivate(ctx, r, func(_ *replica.Replica, o replica.PrivateOptions) (*replica.Doc, error) {
 		d, err := s.openDoc(ctx, r)
+		if err == nil && len(heads) == 0 { // an index can have a saved version, like any document
+			err = refuseWorkspace(r, d, "fork")
+		}
 		if err != nil {
 			return nil, err
 		}
+
+		// Only the source's members have its attachments, and they are no members of the fork. One that is lost must not
+		// keep the user from saving the rest, so doc/attachments/missing reports the failures.
+		_ = s.node.FetchAttachments(ctx, d.ID())
 		return d.ForkPrivate(ctx, r.text("name"), o, heads...)
 	})
 }

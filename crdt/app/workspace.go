@@ -25,6 +25,8 @@ var (
 	ErrHasDocs = replica.ErrHasDocs
 	// ErrUnreachable means that no member or keeper has answered.
 	ErrUnreachable = replica.ErrUnreachable
+	// ErrNoWriter means that a reader has not left a workspace, since only a writer can take its request to be removed.
+	ErrNoWriter = replica.ErrNoWriter
 )
 
 // Workspace is a set of documents with the same members, keepers and recovery key. [CreateIn] adds a document, and
@@ -204,3 +206,6 @@ func (w *Workspace) WaitKept(ctx context.Context) error { return w.space.WaitKep
 
 // Forget deletes the workspace and its documents from this device, with any edits that no other has received.
 func (w *Workspace) Forget(ctx context.Context) error { return w.space.Forget(ctx) }
+
+// ForgetIfSent is [Workspace.Forget] on the terms of [App.ForgetIfSent].
+func (w *Workspace) ForgetIfSent(ctx context.Context) error { return w.space.ForgetIfSent(ctx) }

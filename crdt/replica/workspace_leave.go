@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,26 +11,29 @@ import (
 	"github.com/p2pnode/p2pnode/crdt/replica/internal/workspace"
 )
 
+// ErrNoWriter means that a reader has not left a workspace, since only a writer can take its request to be removed.
+var ErrNoWriter = errors.New("no writer is online to take this reader's request to be removed")
+
 var errInvitedAgain = errors.New("the member's request to leave no longer stands")
 
 // LeaveOptions are the terms of [Workspace.Leave].
 type LeaveOptions struct {
-	// Force gives up what an [UnsentError] names. The edits of documents in use are delivered in any case.
+	// Force gives up what an [UnsentError] names, and a reader's request that no writer takes. The edits of documents in
+	// use are delivered in any case.
 	Force bool
 }
 
-// UnsentError means that this device has not left a workspace, since it may have the only copy of an attachment, or of
-// edits in the trash.
+// UnsentError means that this device may have the only copy of some edits or attachments of these documents.
 type UnsentError struct{ Docs []WorkspaceDoc }
 
 func (e *UnsentError) Error() string {
-	return "no other device is known to have an attachment, or edits in the trash, of " + spaces.NamesOf(e.Docs)
+	return "no other device is known to have all edits and attachments of " + spaces.NamesOf(e.Docs)
 }
 
 // Left is the outcome of [Workspace.Leave].
 type Left struct {
-	// Asked means that another member or a keeper has this device's request to be removed. Only a writer takes
-	// that of a reader. If none was reachable, the reader stays a member until a manager is told.
+	// Asked means that another member or a keeper has this device's request to be removed. A reader who has left by
+	// force without that stays a member until a manager is told.
 	Asked bool
 	// Owned lists the documents that the member owns. Once it is removed, they are read-only until an owner has
 	// settled the workspace with the recovery key.
@@ -40,7 +44,8 @@ type Left struct {
 // a higher role that has those edits makes the removal while its Run runs. Stop editing before the call.
 //
 // Leave waits as [Workspace.WaitDelivered] does, and forgets nothing after an error. The request may stand by then: repeat
-// the call. The error is [crdt.ErrRole] for an owner, whom only [Workspace.TakeOver] replaces, or an [UnsentError].
+// the call. The error is [crdt.ErrRole] for an owner, whom only [Workspace.TakeOver] replaces, [ErrNoWriter] for a reader,
+// or an [UnsentError].
 //
 // A manager's linked device asks only for its own removal. The person's first device asks for all.
 func (w *Workspace) Leave(ctx context.Context, o LeaveOptions) (left Left, err error) {
@@ -60,6 +65,9 @@ func (w *Workspace) Leave(ctx context.Context, o LeaveOptions) (left Left, err e
 
 		if !left.Asked && w.inner.Team().Role(me) == commit.Read {
 			left.Asked = w.inner.AskThroughWriter(ctx)
+			if !left.Asked && !o.Force {
+				return cmp.Or(ctx.Err(), ErrNoWriter)
+			}
 		}
 
 		docs := slices.Concat(w.inner.InUse(ctx, l), w.inner.InTrash(ctx, l))
@@ -82,7 +90,7 @@ func (w *Workspace) handIn(ctx context.Context, l *workspace.Listing, o LeaveOpt
 	// The others may have dropped a deleted document, and fetch an attachment only if they choose. So neither is awaited.
 	trash := w.inner.InTrash(ctx, l)
 	undelivered := w.offerBriefly(ctx, l, trash)
-	docs := slices.DeleteFunc(slices.Concat(w.inner.InUse(ctx, l), trash), func(d *spaces.Doc) bool { return slices.Contains(undelivered, d) })
+	docs := without(slices.Concat(w.inner.InUse(ctx, l), trash), undelivered)
 	if unsent := slices.Concat(undelivered, w.withUnsent(ctx, docs)); len(unsent) > 0 && !o.Force {
 		return &UnsentError{w.inner.Entries(l, unsent)}
 	}
@@ -94,6 +102,11 @@ func (w *Workspace) handIn(ctx context.Context, l *workspace.Listing, o LeaveOpt
 		return err
 	}
 	return w.deliverAll(ctx, l)
+}
+
+// without returns those of some documents that are not among the others.
+func without(docs, others []*spaces.Doc) []*spaces.Doc {
+	return slices.DeleteFunc(slices.Clone(docs), func(d *spaces.Doc) bool { return slices.Contains(others, d) })
 }
 
 // offerBriefly delivers documents for up to deliveryTime, and returns those that no member confirms afterwards.
