@@ -36,7 +36,7 @@ func (m *Mirror) Apply(ctx context.Context, sequence uint64, open func(assemble.
 func (m *Mirror) update(ctx context.Context, sequence uint64, open func(assemble.Options) (assemble.Node, error)) (extract.Result, error) {
 	earlier, _ := cid.Cast([]byte(m.index.Entries["."].Cid)) // there is none after a local change
 	m.doubt(".")
-	for _, d := range extract.StagesIn(m.state) { // the index lacks the changes of an interrupted attempt
+	for _, d := range extract.StagesIn(m.records) { // the index lacks the changes of an interrupted attempt
 		for at := range extract.StagedPaths(d.Stage) {
 			m.doubt(at)
 		}
@@ -56,7 +56,7 @@ func (m *Mirror) update(ctx context.Context, sequence uint64, open func(assemble
 	}
 
 	o := extract.Options{Flags: m.o.Flags, Record: extract.Record{Ref: StateName}, Fault: m.o.Fault}
-	base := extract.Base{Index: known, StageDir: m.state, Shelve: m.displace}
+	base := extract.Base{Index: known, StageDir: m.records, Shelve: m.displace}
 	base.Select = func(tree []assemble.Entry, notes *extract.Result) []assemble.Entry {
 		return m.narrow(tree, known, notes)
 	}

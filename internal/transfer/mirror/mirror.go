@@ -3,8 +3,8 @@
 //
 // A mirror's state lies in one folder (state.go). Its index lists the entries that it has written, so that an update
 // skips the unchanged ones, and a scan finds the user's edits (scan.go). A replaced or deleted file moves to a shelf
-// (shelf.go): to the trash, which has a limit (trash.go), or to the kept files if the user has edited it. The shelves
-// lie out of a web server's reach (shelf_place.go). An atomic mirror shows its readers only whole versions (atomic.go).
+// (shelf.go): to the trash, which has a limit (trash.go), or to the kept files if the user has edited it. Index and
+// shelves lie out of a web server's reach (shelf_place.go). An atomic mirror shows its readers only whole versions (atomic.go).
 //
 // Invariant: a mirror destroys only bytes whose checksum it has recorded as those of a version.
 package mirror
@@ -70,6 +70,7 @@ type Mirror struct {
 	dir     string
 	folder  fs.FileInfo // of dir, when it was opened
 	state   string
+	records string // the folder of the index and the stage; see placeRecords
 	shelves string // the folder of the trash and the kept files; it may not exist
 	lock    *flock.Flock
 	index   index
@@ -109,6 +110,11 @@ func Open(dir string, o Options) (_ *Mirror, err error) {
 		return nil, fmt.Errorf("lock %s: %w", dir, err)
 	}
 
+	if err := m.placeRecords(); err != nil {
+		m.Close()
+		return nil, err
+	}
+
 	// Load the index. A missing or damaged one, or that of another source, is started afresh.
 	text, err := os.ReadFile(m.State(indexName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // an empty index would replace the good one
@@ -120,7 +126,7 @@ func Open(dir string, o Options) (_ *Mirror, err error) {
 	}
 	if m.isApart() && m.index.Folder != "" && m.index.Folder != m.dir && !o.Moved {
 		m.Close()
-		return nil, fmt.Errorf("%s %w: it belongs to %s; name another folder, or delete its index", o.State, ErrBadState, m.index.Folder)
+		return nil, fmt.Errorf("%s %w: it belongs to %s; name another folder, or delete %s", o.State, ErrBadState, m.index.Folder, m.State(indexName))
 	}
 
 	if err := m.placeShelves(); err != nil {
@@ -147,7 +153,7 @@ func Open(dir string, o Options) (_ *Mirror, err error) {
 			m.doubt(at) // so that the node reads it again
 		}
 	}
-	if len(extract.StagesIn(m.State(""))) > 0 { // an update was interrupted
+	if len(extract.StagesIn(m.records)) > 0 { // an update was interrupted
 		m.doubt(".")
 	}
 	return m, nil
@@ -156,8 +162,8 @@ func Open(dir string, o Options) (_ *Mirror, err error) {
 // Close unlocks the folder.
 func (m *Mirror) Close() error { return m.lock.Close() }
 
-// State returns the path of a name in the mirror's own folder.
-func (m *Mirror) State(name string) string { return filepath.Join(m.state, name) }
+// State returns the path of a name among the mirror's records, which no visitor of a web server can guess.
+func (m *Mirror) State(name string) string { return filepath.Join(m.records, name) }
 
 // Dir returns the folder that the mirror's readers see, without links. That of an atomic mirror changes with each version.
 func (m *Mirror) Dir() string {

@@ -194,7 +194,7 @@ func TestMirrorSelection(t *testing.T) {
 func TestMirrorWithoutItsIndexDeletesNothing(t *testing.T) {
 	f := newFollower(t)
 	f.sync(transfertest.TreeOf("a=1 b=2 c=3"))
-	transfertest.Put(f.out, StateName+"/index", "torn")
+	transfertest.Put(f.records, indexName, "torn")
 	f.restart()
 	f.sync(transfertest.TreeOf("a=1 b=4"))
 	f.want("a=1 b=4 c=3 kept:b=2")

@@ -58,8 +58,8 @@ func (m *Mirror) isOwnFolder(name string) bool {
 	return err == nil && stateErr == nil && info.IsDir() && outdir.SameOwner(info, state)
 }
 
-// findShelves returns the folders of shelves in dir.
-func (m *Mirror) findShelves(dir, prefix string) (found []string) {
+// findSecret returns the folders in dir that withSecret has named.
+func (m *Mirror) findSecret(dir, prefix string) (found []string) {
 	for _, name := range outdir.NamesIn(dir, 0) {
 		if strings.HasPrefix(name, prefix) && len(name) == len(prefix)+secretSize && m.isOwnFolder(filepath.Join(dir, name)) {
 			found = append(found, filepath.Join(dir, name))
@@ -79,7 +79,7 @@ func (m *Mirror) reachesBeside() bool {
 // placeShelves chooses the folder of the shelves, and moves those of earlier runs there.
 func (m *Mirror) placeShelves() error {
 	above := filepath.Dir(m.dir)
-	inside, beside := m.findShelves(m.state, insidePrefix), m.findShelves(above, besidePrefix(m.dir))
+	inside, beside := m.findSecret(m.state, insidePrefix), m.findSecret(above, besidePrefix(m.dir))
 	switch {
 	case m.isApart():
 		m.shelves = m.state
@@ -97,7 +97,7 @@ func (m *Mirror) placeShelves() error {
 	earlier := slices.Concat(inside, beside)
 	if was := m.index.Beside; was != "" && was != m.dir {
 		if _, stays := SubscriptionIn(filepath.Join(was, StateName)); !stays {
-			earlier = append(earlier, m.findShelves(filepath.Dir(was), besidePrefix(was))...)
+			earlier = append(earlier, m.findSecret(filepath.Dir(was), besidePrefix(was))...)
 		}
 	}
 	m.index.Beside = m.dir

@@ -48,12 +48,12 @@ func TestShelvesLieBeside(t *testing.T) {
 
 func TestShelvesOfEarlierReleasesMoveOut(t *testing.T) {
 	f := newShelver(t)
-	must.Do(os.Rename(f.shelf(trashName), f.State(trashName))) // as if a first move had been killed
+	must.Do(os.Rename(f.shelf(trashName), filepath.Join(f.state, trashName))) // as if a first move had been killed
 	f.restart()
 	f.wantShelvesBeside()
 
-	must.Do(os.Rename(f.Kept(), f.State(keptName)))
-	must.Do(os.Rename(f.shelf(trashName), f.State(trashName)))
+	must.Do(os.Rename(f.Kept(), filepath.Join(f.state, keptName)))
+	must.Do(os.Rename(f.shelf(trashName), filepath.Join(f.state, trashName)))
 	must.Do(os.RemoveAll(f.shelves))
 	f.restart()
 	f.wantShelvesBeside()
@@ -81,7 +81,7 @@ func TestShelvesFallBackToASecretName(t *testing.T) {
 	f.restart()
 	f.want(shelved)
 
-	secret, inside := strings.CutPrefix(f.shelves, f.State(insidePrefix))
+	secret, inside := strings.CutPrefix(f.shelves, filepath.Join(f.state, insidePrefix))
 	if !inside || len(secret) != secretSize {
 		t.Fatalf("the shelves are in %s", f.shelves)
 	}

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/gofrs/flock"
 
 	"github.com/p2pnode/p2pnode/internal/base/errno"
 	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 	"github.com/p2pnode/p2pnode/internal/transfer/extract"
 )
 
@@ -24,6 +26,9 @@ const (
 	indexName        = "index"
 	subscriptionName = "p2pnode-follows"
 )
+
+// recordsPrefix and a secret name the folder of the records.
+const recordsPrefix = "records-"
 
 // ErrBadState means that a folder cannot hold the state of a mirror.
 var ErrBadState = errors.New("cannot hold the state")
@@ -57,6 +62,38 @@ func (m *Mirror) makeState(dir string) (err error) {
 	return err
 }
 
+// placeRecords chooses the folder of the index, the stage and the caller's files. They name every file, and may hold
+// the user's edits or commands, so inside the mirror that folder has a secret name, as the shelves do.
+func (m *Mirror) placeRecords() error {
+	m.records = m.state
+	if found := m.findSecret(m.state, recordsPrefix); len(found) > 0 {
+		m.records = found[0]
+	} else if m.isApart() {
+		return nil
+	} else {
+		records := withSecret(m.state, recordsPrefix)
+		err := os.Mkdir(records, 0o700)
+		if errno.Is(err, errno.DiskFull) { // the mirror must open to empty its trash; the next run tries again
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		m.records = records
+	}
+
+	// Up to release 0.6 the records were in the state folder itself.
+	for _, name := range outdir.NamesIn(m.state, 0) {
+		if !slices.Contains([]string{indexName, "hooked", "collected"}, name) && !outfile.IsStage(name) {
+			continue
+		}
+		if err := outfile.Rename(filepath.Join(m.state, name), m.State(name)); err != nil {
+			return fmt.Errorf("move %s out of a web server's reach: %w; move it into %s yourself", name, err, m.records)
+		}
+	}
+	return nil
+}
+
 func lockState(state string) (*flock.Flock, error) {
 	lock := flock.New(filepath.Join(state, lockName))
 	if locked, err := lock.TryLock(); !locked {
@@ -71,7 +108,7 @@ func (m *Mirror) isApart() bool { return !outdir.Within(m.state, m.dir) }
 // takeOver checks that m.state, which lies outside the mirror, can hold the state. If the mirror still has a state
 // folder at the path inside, takeOver moves it there.
 func (m *Mirror) takeOver(inside string) error {
-	_, noLock := os.Lstat(m.State(lockName))
+	_, noLock := os.Lstat(filepath.Join(m.state, lockName))
 	_, noneInside := os.Lstat(inside)
 	isEmpty := len(outdir.NamesIn(m.state, 1)) == 0
 	switch {

@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/p2pnode/p2pnode/internal/fsio/outdir"
 	"github.com/p2pnode/p2pnode/internal/testbed/must"
 	"github.com/p2pnode/p2pnode/internal/transfer/transfertest"
 )
@@ -48,5 +50,52 @@ func TestAnUnreadableIndexIsAnError(t *testing.T) {
 	if m, err := Open(out, Options{}); err == nil {
 		m.Close()
 		t.Error("the mirror has started with an empty index")
+	}
+}
+
+// wantNothingToGuess checks the files that a web server's visitor could name.
+func (f *follower) wantNothingToGuess() {
+	f.t.Helper()
+	state := filepath.Join(f.out, StateName)
+	for _, name := range outdir.NamesIn(state, 0) {
+		_, secret, _ := strings.Cut(name, "-")
+		if len(secret) != secretSize && name != lockName && name != subscriptionName {
+			f.t.Errorf("a visitor can guess %s", name)
+		}
+	}
+	if text := string(must.Get(os.ReadFile(filepath.Join(state, subscriptionName)))); strings.Contains(text, f.o.Source) {
+		f.t.Errorf("the subscription names the source: %s", text)
+	}
+}
+
+func TestStateHasNothingToGuess(t *testing.T) {
+	f := newFollower(t)
+	f.o.Source = "/ipns/site"
+	f.restart()
+	f.sync(transfertest.TreeOf("a=1 unlisted=2"))
+	f.wantNothingToGuess()
+}
+
+func TestStateOfEarlierReleasesMovesOutOfReach(t *testing.T) {
+	f := newFollower(t)
+	f.o.Source = "/ipns/site"
+	f.restart()
+	f.sync(transfertest.TreeOf("a=1 gone=2"))
+
+	state := filepath.Join(f.out, StateName)
+	must.Do(os.Rename(f.State(indexName), filepath.Join(state, indexName)))
+	must.Do(os.Remove(f.State("")))
+	transfertest.Put(state, "hooked", "curl -H token")
+	transfertest.Put(state, subscriptionName, `{"source":"/ipns/site"}`)
+	if !f.o.HasBegun(f.out) {
+		t.Error("the old subscription is not recognized")
+	}
+
+	f.restart()
+	f.wantNothingToGuess()
+	f.sync(transfertest.TreeOf("a=1"))
+	f.want("a=1 trash:gone=2") // only the index knows that the file is the publisher's
+	if _, err := os.Stat(f.State("hooked")); err != nil || !f.o.HasBegun(f.out) {
+		t.Errorf("the hook's record (%v) or the subscription is lost", err)
 	}
 }

@@ -1,7 +1,9 @@
 package mirror
 
 import (
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -14,10 +16,19 @@ const subscriptionSizeMax = 64 << 10
 
 // A Subscription is a mirror's note to publishers and other mirrors, by which they find loops and nested copies.
 type Subscription struct {
-	Source string `json:"source"` // see Options; "" in a state folder of release 0.3
+	// Source is a hash of Options.Source, since a web server may serve this note, and a name gives away the whole folder.
+	// Releases 0.4 to 0.6 have the source itself here, and release 0.3 has "".
+	Source string `json:"source"`
 	// Began is when the folder began to follow the source. It is zero if that is unknown, or with Options.Nested.
 	Began time.Time `json:"began,omitzero"`
 }
+
+// Follows reports whether the subscription is to a source.
+func (s Subscription) Follows(source string) bool {
+	return s.Source == source || s.Source == hashOf(source)
+}
+
+func hashOf(source string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(source))) }
 
 // SubscriptionIn returns the subscription in a folder, and whether that is the state folder of a mirror.
 func SubscriptionIn(state string) (s Subscription, found bool) {
@@ -46,21 +57,21 @@ func (o Options) HasBegun(dir string) bool {
 	if !found && o.State != "" {
 		s, found = SubscriptionIn(o.State)
 	}
-	return found && (s.Source == "" || s.Source == o.Source)
+	return found && (s.Source == "" || s.Follows(o.Source))
 }
 
 func (m *Mirror) subscribe() error {
 	old, found := SubscriptionIn(m.state)
-	s := Subscription{Source: m.o.Source, Began: old.Began}
+	s := Subscription{Source: hashOf(m.o.Source), Began: old.Began}
 	switch {
 	case m.o.Nested:
 		s.Began = time.Time{}
-	case old.Source != s.Source && m.index.Sequence == 0:
+	case !old.Follows(m.o.Source) && m.index.Sequence == 0:
 		s.Began = time.Now()
 	}
 	if found && s == old {
 		return nil
 	}
 	text, _ := json.Marshal(s) // these types cannot fail
-	return outfile.Write(m.State(subscriptionName), text, outfile.Options{Mode: 0o600})
+	return outfile.Write(filepath.Join(m.state, subscriptionName), text, outfile.Options{Mode: 0o600})
 }

@@ -35,7 +35,7 @@ func Trash(notes string) extract.Trash {
 // placeAlone finds or makes the shelves of a folder without a state.
 func (m *Mirror) placeAlone() error {
 	above, inside := filepath.Dir(m.dir), filepath.Join(m.dir, StateName)
-	if found := slices.Concat(m.findShelves(inside, insidePrefix), m.findShelves(above, besidePrefix(m.dir))); len(found) > 0 {
+	if found := slices.Concat(m.findSecret(inside, insidePrefix), m.findSecret(above, besidePrefix(m.dir))); len(found) > 0 {
 		m.shelves = found[0]
 		return nil
 	}

@@ -34,7 +34,7 @@ func (p *Publisher) checkFollowed(s mirror.Subscription) error {
 	switch {
 	case p.share.Version == "":
 		return nil
-	case s.Source == p.share.Cid:
+	case s.Follows(p.share.Cid):
 		return errors.New("the folder is a copy of this share, and would nest without end; move it, or exclude it")
 	case s.Began.After(p.share.Created):
 		return errors.New("a follow has begun in the published folder, which may make a loop; stop it and delete its " +
