@@ -116,6 +116,9 @@ func OpenPublisher(o PublishOptions) (*Publisher, error) {
 	}
 	p.o.Watch.InPlace = p.o.Add.InPlace
 	p.o.Watch.OnPublishedSecret = func(name, advice string) { p.warn("still sharing %s, as earlier versions did: %s", name, advice) }
+	p.o.Watch.OnDroppedSecret = func(name, advice string) {
+		p.warn("no longer sharing %s, so followers move it to their trash: %s", name, advice)
+	}
 	p.o.Watch.OnLookalike = p.noteLookalike
 	p.o.Watch.CheckFollowed = p.checkFollowed
 

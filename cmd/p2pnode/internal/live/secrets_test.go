@@ -70,16 +70,26 @@ func TestPublishedSecretsStay(t *testing.T) {
 }
 
 // Without a copy of the published bytes, a version that kept them could not be fetched.
-func TestPublishedSecretsInPlaceAreUpdated(t *testing.T) {
-	s := newSource(t, "page", ".env")
-	s.options.Add.InPlace, s.options.Watch.Ignore.Exclude = true, []string{"!.env"}
+func TestPublishedSecretsInPlaceLeaveTheShare(t *testing.T) {
+	s := newSource(t, "a", "b", "c", "d", "notes", ".env", ".git/config")
+	s.options.Add.InPlace, s.options.Watch.Ignore.Exclude = true, []string{"!*"}
 	s.restart()
-	s.wantVersion(counts{files: 2, hashed: 2})
+	s.wantVersion(counts{files: 7, hashed: 7})
 
+	var warnings strings.Builder
+	s.options.Warn = func(format string, args ...any) { fmt.Fprintf(&warnings, format+"\n", args...) }
 	s.options.Watch.Ignore.Exclude, s.options.ResetExcludes = nil, true
 	s.restart()
 	s.write(".env", "a new password")
-	s.wantVersion(counts{files: 2, hashed: 1})
+	s.write("notes", keyText)
+	s.wantPaths("a b c d")
+	if got := strings.Count(warnings.String(), "no longer sharing"); got != 3 {
+		t.Errorf("%d of 3 secrets are named in:\n%s", got, &warnings)
+	}
+
+	s.options.Watch.Ignore.Exclude = []string{"!.env"}
+	s.restart()
+	s.wantPaths(".env a b c d")
 }
 
 func TestChangeOfANeededModeIsAVersion(t *testing.T) {

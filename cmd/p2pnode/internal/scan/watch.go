@@ -37,6 +37,8 @@ type Watch struct {
 	OnLookalike func(name string, last *Node)
 	// OnPublishedSecret is called for a secret path that the last version has. It stays, or followers would delete it.
 	OnPublishedSecret func(name, advice string)
+	// OnDroppedSecret is called instead with InPlace, where such a path cannot stay.
+	OnDroppedSecret func(name, advice string)
 	// CheckFollowed, unless nil, may refuse a folder that a follower writes. The folder then counts as unreadable.
 	CheckFollowed func(mirror.Subscription) error
 	// InPlace says that the node stores no copy of the files.
@@ -284,23 +286,25 @@ func (w *Watch) checkFollowed(dir string) error {
 }
 
 // withhold is the result of entry for a secret that the user has not named. One that the last version has stays as it is
-// there, unless it has an excluded file: followers would delete it otherwise, and a change may be a new password.
+// there, unless it has an excluded file: followers would delete it otherwise, and a change may be a new password. In
+// place it leaves the share instead, since no new follower could fetch a version whose bytes are gone.
 func (w *Watch) withhold(path string, info fs.FileInfo, secret Secret, last *Node, rules lazyRules) (*Node, error) {
-	if last != nil && !hasExcluded(last, rules) {
-		w.OnPublishedSecret(path, string(secret)+", so its changes are not published; to include them: --exclude '!"+asPattern(info.Name())+"'"+removalOf(info))
+	switch {
+	case last == nil || hasExcluded(last, rules):
+		w.OnLeftOut(path, secret.leftOutFor(info.Name()))
+	case w.InPlace:
+		w.OnDroppedSecret(path, secret.leftOutFor(info.Name()))
+	default:
+		pattern := asPattern(info.Name())
+		w.OnPublishedSecret(path, string(secret)+", so its changes are not published; to include them: --exclude '!"+pattern+
+			"'; to remove it, also at the followers: --exclude '"+pattern+"'")
 		return last, nil
 	}
 
-	w.OnLeftOut(path, secret.leftOutFor(info.Name()))
 	if secretByEntry(info) == "" {
 		return nil, errWithheld
 	}
 	return nil, nil
-}
-
-// removalOf says how to take a published secret out of a share.
-func removalOf(info fs.FileInfo) string {
-	return "; to remove it, also at the followers: --exclude '" + asPattern(info.Name()) + "'"
 }
 
 // entry scans one path. It returns last for an unchanged file, and nil for a path that is left out.
@@ -336,11 +340,7 @@ func (w *Watch) entry(ctx context.Context, path string, last *Node, above lazyRu
 		if err != nil {
 			return nil, err
 		}
-		switch {
-		case rules.Names(info.Name(), info.IsDir()):
-		case w.InPlace && last != nil && secretByEntry(info) != "": // no new follower could fetch the last version
-			w.OnPublishedSecret(path, string(secret)+", and --in-place publishes its changes"+removalOf(info))
-		default:
+		if !rules.Names(info.Name(), info.IsDir()) {
 			return w.withhold(path, info, secret, last, above)
 		}
 	}
