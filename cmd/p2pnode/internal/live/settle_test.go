@@ -139,3 +139,17 @@ func TestAFileThatAScanMeetsAtItsWriteIsAwaited(t *testing.T) {
 	})
 	s.wantVersion(counts{files: 3, hashed: 3})
 }
+
+func TestABusyDatabaseIsShownAsHeld(t *testing.T) {
+	s, writes := newSource(t, "app.db", "app.db-wal", "notes"), 0
+	s.wantVersion(counts{files: 3, hashed: 3})
+	s.write("app.db-wal", "")
+	s.atEachScan(func() { writes++; s.write("app.db-wal", strings.Repeat("x", writes)) })
+	for range 2 {
+		_, err := s.attempt(t.Context())
+		s.show(err)
+		if got := s.o.Board.Read(); got.State != Held || !slices.Equal(got.Held, []string{"app.db", "app.db-wal"}) {
+			t.Fatalf("the status is %+v", got)
+		}
+	}
+}
