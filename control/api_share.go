@@ -90,6 +90,8 @@ type Share struct {
 	Live    string    `json:"live,omitempty"`     // see ShareOptions; a list then has the share's key as Cid
 	Series  string    `json:"series,omitempty"`   // see ShareOptions
 	Version string    `json:"version,omitempty"`  // the newest root of a live share
+	// Restored means that a live share was resumed after a restore, and Client.SetExclusions has not been called since.
+	Restored bool `json:"restored,omitempty"`
 
 	Tickets   []IssuedTicket `json:"tickets,omitempty"`   // the live ones, oldest first
 	Receivers []Receiver     `json:"receivers,omitempty"` // current and recent downloaders
@@ -176,7 +178,7 @@ func (s *server) addRoutes(ctx context.Context, r *request, portMapping bool) (a
 
 func shareOf(s node.Share) Share {
 	x := Share{Cid: s.Cid.String(), Name: s.Name, Size: s.Size, Folder: s.Folder, Created: s.Created, Expires: s.Expires,
-		Public: s.Public, Legacy: s.Legacy, InPlace: s.InPlace, Paused: s.Paused, Live: s.Live, Series: s.Series}
+		Public: s.Public, Legacy: s.Legacy, InPlace: s.InPlace, Paused: s.Paused, Live: s.Live, Series: s.Series, Restored: s.Restored}
 	if s.Version.Defined() {
 		x.Version = s.Version.String()
 	}

@@ -82,6 +82,8 @@ type Share struct {
 	Live    string  `json:"live,omitempty"`   // see ShareOptions
 	Series  string  `json:"series,omitempty"` // see ShareOptions
 	Version cid.Cid `json:"version,omitzero"` // its newest root
+	// Restored means that it was resumed after a restore, and its publisher has not recorded its exclusions since.
+	Restored bool `json:"restored,omitempty"`
 }
 
 // openShares opens the private blocks' labels and the tickets.
@@ -195,7 +197,7 @@ func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
 func shareOf(s share.Share) Share {
 	return Share{Cid: s.Cid, Name: s.Newest().Name, Size: s.Size, Folder: s.Folder, Created: s.Created,
 		Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace, Paused: s.Paused(),
-		Live: string(s.Live.ID), Series: s.Live.Series, Version: s.Live.Head.Root}
+		Live: string(s.Live.ID), Series: s.Live.Series, Version: s.Live.Head.Root, Restored: s.Live.Restored}
 }
 
 // FindShare returns the share of a root, or ErrNotShared.

@@ -49,6 +49,9 @@ func (p *Publisher) recallExclusions(ctx context.Context) error {
 		if err := p.recallCopies(x.Standing); err != nil {
 			return err
 		}
+		if err := p.checkRestored(x.Standing); err != nil {
+			return err
+		}
 	}
 	if flags := x.Flags(); flags != "" {
 		p.o.Note("the share keeps its exclusions: %s; to replace them, use --reset-excludes", flags)
@@ -67,11 +70,11 @@ func (p *Publisher) recordExclusions(ctx context.Context) error {
 	}
 
 	text := x.Text()
-	if text != x.recorded {
+	if text != x.recorded || p.share.Restored {
 		if err := p.o.Client.SetExclusions(ctx, p.o.Add.Share.Live, text); err != nil {
 			return err
 		}
-		x.recorded = text
+		x.recorded, p.share.Restored = text, false
 	}
 	if text != x.copied {
 		p.saveCopies(text)

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
+	"github.com/p2pnode/p2pnode/control"
 	"github.com/p2pnode/p2pnode/internal/fsio/ignore"
 	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
@@ -36,7 +39,7 @@ func (p *Publisher) recallCopies(s *ignore.Standing) error {
 	for _, dir := range p.o.CopyFolders {
 		text, err := os.ReadFile(p.copyIn(dir))
 		if err != nil {
-			continue // the share has no exclusions, or this account has no copy
+			continue // this account has no copy
 		}
 		saved, err := ignore.ParseStanding(string(text))
 		if err != nil {
@@ -51,15 +54,24 @@ func (p *Publisher) recallCopies(s *ignore.Standing) error {
 	return nil
 }
 
-// saveCopies replaces the copies, and warns if no folder takes one. A share without exclusions has none.
-func (p *Publisher) saveCopies(text string) {
-	if text == new(ignore.Standing).Text() {
-		for _, dir := range p.o.CopyFolders {
-			_ = outfile.Remove(p.copyIn(dir)) // one that stays can only exclude more
-		}
-		return
+// checkRestored refuses to continue a restored share whose later exclusions this machine cannot know. No scan can tell a
+// file that was excluded since from one that is just new. The copy in the repo proves nothing: it may have come with it.
+func (p *Publisher) checkRestored(s *ignore.Standing) error {
+	hasLastingCopy := slices.ContainsFunc(p.o.CopyFolders, func(dir string) bool {
+		_, err := os.Stat(p.copyIn(dir))
+		return err == nil && dir != p.o.Repo
+	})
+	if !p.share.Restored || hasLastingCopy {
+		return nil
 	}
+	return &control.Error{Code: control.CodeAuth,
+		Message: fmt.Sprintf("share %s: it comes from a backup, which cannot know what you have excluded since", p.share.Live),
+		Hint: "run share --live on the folder once with " + strings.TrimSpace("--reset-excludes "+s.Flags()) +
+			", and with each later --exclude and --gitignore; add --remember if the folder is remembered"}
+}
 
+// saveCopies replaces the copies, and warns if exclusions are left without one. Even an empty one is of use to checkRestored.
+func (p *Publisher) saveCopies(text string) {
 	var failures []error
 	for _, dir := range p.o.CopyFolders {
 		err := os.MkdirAll(dir, 0o700)
@@ -70,7 +82,8 @@ func (p *Publisher) saveCopies(text string) {
 			failures = append(failures, err)
 		}
 	}
-	if len(failures) > 0 && len(failures) == len(p.o.CopyFolders) {
+	isEmpty := text == new(ignore.Standing).Text()
+	if len(failures) > 0 && len(failures) == len(p.o.CopyFolders) && !isEmpty {
 		p.warn("cannot save a copy of the exclusions, so repeat them after a rollback of the repo: %v", errors.Join(failures...))
 	}
 }

@@ -32,8 +32,10 @@ type Live struct {
 	Replaced []Replaced `json:"replaced,omitempty"`
 	// Exclusions is the publisher's record of the paths that no version may have. Shares of release 0.3 have none.
 	Exclusions string `json:"exclusions,omitempty"`
-	Series     string `json:"series,omitempty"` // a label that stays when the ID changes
-	Copies     int    `json:"copies,omitempty"` // that the publisher wants; 0 if it has not said
+	// Restored means that a backup has brought Exclusions, so the publisher may have added to them since.
+	Restored bool   `json:"restored,omitempty"`
+	Series   string `json:"series,omitempty"` // a label that stays when the ID changes
+	Copies   int    `json:"copies,omitempty"` // that the publisher wants; 0 if it has not said
 }
 
 // IsLive reports whether the share has versions.
@@ -115,7 +117,7 @@ func (s *Set) Publish(ctx context.Context, id string, x Share, t Ticket, update 
 func (s *Set) SetExclusions(ctx context.Context, id, text string) error {
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
-	return s.editLive(ctx, id, func(l *Live) { l.Exclusions = text })
+	return s.editLive(ctx, id, func(l *Live) { l.Exclusions, l.Restored = text, false })
 }
 
 // WantCopies records how many copies the live share with an ID should have.

@@ -107,5 +107,6 @@ func (s *Set) resume(ctx context.Context, root cid.Cid, chosen func(Ticket) bool
 	if s.o.ReadOnly {
 		return Share{}, disk.ErrReadOnly
 	}
+	x.Live.Restored = x.IsLive() // a paused share takes no version, so this is early enough
 	return x, s.write(ctx, old, x)
 }
