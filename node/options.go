@@ -124,6 +124,11 @@ type Options struct {
 	// the node to TCP and WebSocket, because QUIC cannot carry it.
 	PSK []byte
 
+	// Restrictions are the settings of config.toml that can restrict access, with the values that flags or the environment
+	// have given them for this run. They have no effect on the node. It records them when it goes online, so that its
+	// backups have them as SavedSettings.Restrictions.
+	Restrictions map[string]string
+
 	// Limits cap the bandwidth of blocks and of [Node.Dial]'s connections to and from peers outside the local network,
 	// including relayed traffic. The zero value is unlimited. SetLimits changes them.
 	Limits Limits

@@ -17,7 +17,10 @@ type SavedSettings struct {
 	Dir string
 	// SameKey means that this repo has its private key.
 	SameKey bool
-	// Network and NoProvide are those of Options, as far as config.toml has set them.
+	// Restrictions are those of Options when it was last online, and override config.toml. Those with which this repo
+	// was last online too are left out.
+	Restrictions map[string]string
+	// Network and NoProvide are those of Options, as far as config.toml or Restrictions have set them.
 	Network   string
 	NoProvide bool
 	// Private means that it was in a private network, by config.toml or by Options.PSK.
@@ -32,7 +35,7 @@ type SavedSettings struct {
 }
 
 func exportSettings(s backup.Settings) SavedSettings {
-	return SavedSettings{Dir: s.Dir, SameKey: s.SameKey, Network: s.Network, NoProvide: s.NoProvide,
+	return SavedSettings{Dir: s.Dir, SameKey: s.SameKey, Restrictions: s.Restrictions, Network: s.Network, NoProvide: s.NoProvide,
 		Private: s.Private, PSKFile: s.PSKFile, PSK: s.PSK, Fits: s.Fits}
 }
 
@@ -42,14 +45,19 @@ type confinement struct {
 	noProvide bool
 }
 
-// recordConfinement notes the node's private network in its state, and so in its backups. Only an online node can leave one.
+// recordConfinement notes the node's private network and restrictions in its state, and so in its backups. Only an
+// online node can lift them.
 func (n *Node) recordConfinement(ctx context.Context, o Options) {
 	n.confinement = confinement{o.PSK, o.NoProvide}
 	if !n.takesWrites() || (o.Offline && len(o.PSK) == 0) {
 		return
 	}
-	if err := backup.RecordPSK(ctx, n.state, o.PSK); err != nil && ctx.Err() == nil {
-		n.log.Warn("cannot record the private network for backups; the next start tries again", "err", err)
+	err := backup.RecordPSK(ctx, n.state, o.PSK)
+	if err == nil && !o.Offline {
+		err = backup.RecordRestrictions(ctx, n.state, o.Restrictions)
+	}
+	if err != nil && ctx.Err() == nil {
+		n.log.Warn("cannot record the settings that restrict access for backups; the next start tries again", "err", err)
 	}
 }
 
@@ -71,7 +79,7 @@ func (n *Node) checkSettings(ctx context.Context, s backup.Settings, replaced bo
 	switch {
 	case !fits:
 		return fmt.Errorf("%w: the content is of a private network; open the node with its key as Options.PSK", ErrSettings)
-	case inFile:
+	case inFile && len(s.Restrictions) == 0:
 		return nil
 	case isNamed && s.Network != n.network:
 		return fmt.Errorf("%w: the content is of the network %q; open the node with that Options.Network", ErrSettings, s.Network)

@@ -54,6 +54,27 @@ func TestRestoreRefusesWiderOptions(t *testing.T) {
 	}
 }
 
+func TestRestoreKeepsTheRestrictionsOfTheLastRun(t *testing.T) {
+	b := newBackedUp(t)
+	flags := map[string]string{"network": "lab", "provide": "false"}
+	must.Succeed(t, unrelayed(t, node.Options{Repo: b.repo, Restrictions: flags}).Close())
+	b.run(t, nil)
+
+	for _, o := range []node.RestoreOptions{{}, {Settings: true}} {
+		n := must.Get(node.Open(t.Context(), node.Options{Repo: t.TempDir(), Offline: true, Network: "lab"}))
+		if _, err := n.Restore(t.Context(), []string{b.backup}, o); !errors.Is(err, node.ErrSettings) {
+			t.Errorf("%+v into a node that announces: %v", o, err)
+		}
+		must.Succeed(t, n.Close())
+	}
+
+	n := must.Get(node.Open(t.Context(), node.Options{Offline: true, Network: "lab", NoProvide: true}))
+	defer n.Close()
+	if res, err := n.Restore(t.Context(), []string{b.backup}, node.RestoreOptions{}); err != nil || res.Pins != 1 {
+		t.Errorf("got %+v, %v", res, err)
+	}
+}
+
 func TestBackupHasAKeyFromOutsideTheRepo(t *testing.T) {
 	b, key := newBackedUp(t), randomBytes(1, 32)
 	outside := writeIn(t, t.TempDir(), "swarm.key", hex.EncodeToString(key))

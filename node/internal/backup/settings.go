@@ -2,11 +2,14 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,6 +36,8 @@ const (
 	// pskSumKey is where the state has the sumPSK of the private network in which the node has last run. A flag or a
 	// program can name that network without a trace in the settings.
 	pskSumKey = "/private-network"
+	// restrictionsKey is where it has the other settings that such a run got from elsewhere than config.toml, as JSON.
+	restrictionsKey = "/restrictions"
 )
 
 // ErrSettings means a restore that might serve content to more peers than its repo did.
@@ -40,14 +45,15 @@ var ErrSettings = errors.New("the settings that restrict access would be lost")
 
 // Settings restricted access to an old repo. node.SavedSettings explains the fields.
 type Settings struct {
-	Dir       string
-	SameKey   bool
-	Network   string
-	NoProvide bool
-	Private   bool
-	PSKFile   string
-	PSK       []byte
-	pskSum    []byte // nil if the key is unknown
+	Dir          string
+	SameKey      bool
+	Restrictions map[string]string
+	Network      string
+	NoProvide    bool
+	Private      bool
+	PSKFile      string
+	PSK          []byte
+	pskSum       []byte // nil if the key is unknown
 }
 
 // Fits reports whether a node with a key, or with none, is in the old repo's private network, as far as that is known.
@@ -68,24 +74,54 @@ func sumPSK(key []byte) []byte {
 
 // RecordedPSK returns the sumPSK that RecordPSK has stored, or nil.
 func RecordedPSK(ctx context.Context, state ds.Read) ([]byte, error) {
-	sum, err := state.Get(ctx, ds.NewKey(pskSumKey))
-	if errors.Is(err, ds.ErrNotFound) {
-		return nil, nil
-	}
-	return sum, err
+	return recorded(ctx, state, pskSumKey)
 }
 
 // RecordPSK notes in a node's state that it runs in the private network with a key, or in none.
 func RecordPSK(ctx context.Context, state ds.Datastore, key []byte) error {
-	switch old, err := RecordedPSK(ctx, state); {
-	case err != nil:
-		return err
-	case len(key) == 0 && old != nil:
-		return state.Delete(ctx, ds.NewKey(pskSumKey))
-	case len(key) > 0 && !bytes.Equal(old, sumPSK(key)):
-		return state.Put(ctx, ds.NewKey(pskSumKey), sumPSK(key))
+	if len(key) == 0 {
+		return record(ctx, state, pskSumKey, nil)
 	}
-	return nil
+	return record(ctx, state, pskSumKey, sumPSK(key))
+}
+
+// RecordRestrictions notes in a node's state the settings that override its config.toml.
+func RecordRestrictions(ctx context.Context, state ds.Datastore, settings map[string]string) error {
+	if len(settings) == 0 {
+		return record(ctx, state, restrictionsKey, nil)
+	}
+	text, _ := json.Marshal(settings) // these types cannot fail
+	return record(ctx, state, restrictionsKey, text)
+}
+
+func recordedRestrictions(ctx context.Context, state ds.Read) (settings map[string]string, _ error) {
+	text, err := recorded(ctx, state, restrictionsKey)
+	if err != nil || text == nil {
+		return nil, err
+	}
+	err = json.Unmarshal(text, &settings)
+	return settings, err
+}
+
+// recorded returns nil for a missing key.
+func recorded(ctx context.Context, state ds.Read, key string) ([]byte, error) {
+	value, err := state.Get(ctx, ds.NewKey(key))
+	if errors.Is(err, ds.ErrNotFound) {
+		return nil, nil
+	}
+	return value, err
+}
+
+// record stores a value, or deletes the key for nil. It writes only a change, so that most starts cost no sync.
+func record(ctx context.Context, state ds.Datastore, key string, value []byte) error {
+	old, err := recorded(ctx, state, key)
+	switch {
+	case err != nil || bytes.Equal(old, value):
+		return err
+	case value == nil:
+		return state.Delete(ctx, ds.NewKey(key))
+	}
+	return state.Put(ctx, ds.NewKey(key), value)
 }
 
 // readSettings reads config.toml in a repo or backup, as leniently as the command line program. It leaves out the key.
@@ -226,6 +262,15 @@ func (s *Settings) findPSK(recorded []byte) {
 	}
 }
 
+// override completes the settings of an old repo by its recorded restrictions. It skips those that the target has
+// recorded too, whose daemon gets them by the same flags.
+func (s *Settings) override(theirs, ours map[string]string) {
+	maps.DeleteFunc(theirs, func(key, value string) bool { return ours[key] == value })
+	s.Restrictions = theirs
+	s.Network = cmp.Or(theirs["network"], s.Network)
+	s.NoProvide = s.NoProvide || theirs["provide"] == "false"
+}
+
 // mayLackSettings reports whether the settings of a repo may have been in the lost part of a damaged tar. A backup has
 // blocks/VERSION after them.
 func mayLackSettings(dir string) bool {
@@ -246,11 +291,17 @@ func (r *restore) admit(ctx context.Context, old *oldRepo) error {
 		r.refused = true
 		return fmt.Errorf("%w: read its %s: %v", ErrSettings, settingsName, err)
 	}
-	recorded, err := RecordedPSK(ctx, old.state)
-	if err != nil && !old.outdated {
+	pskSum, pskErr := RecordedPSK(ctx, old.state)
+	theirs, err := recordedRestrictions(ctx, old.state)
+	if err := cmp.Or(pskErr, err); err != nil && !old.outdated {
 		return fmt.Errorf("read its network: %w", err)
 	}
-	s.findPSK(recorded)
+	ours, err := recordedRestrictions(ctx, r.State)
+	if err != nil {
+		return fmt.Errorf("read this repo's network: %w", err)
+	}
+	s.findPSK(pskSum)
+	s.override(theirs, ours)
 	s.SameKey, _ = r.sharesKeyWith(old) // hasKeyOf reports a failure
 
 	err = r.o.Admit(s)

@@ -45,7 +45,7 @@ func holdsNothing(ctx context.Context, b *env.Backend) bool {
 
 // adopt implements node.RestoreOptions.Adopt. It refuses before it changes anything.
 func (d *adoption) adopt(saved node.SavedSettings) error {
-	old, err := config.LoadRestrictions(saved.Dir)
+	old, err := config.LoadRestrictions(saved.Dir, saved.Restrictions)
 	if err != nil && d.replaces {
 		d.Warn("no daemon starts until the restored settings are corrected: %v", err)
 		return nil
@@ -69,7 +69,7 @@ func (d *adoption) adopt(saved node.SavedSettings) error {
 	var taken, left []config.Restriction
 	for _, r := range old.StricterThan(here) {
 		switch {
-		case d.isNew && !here.IsSet(r.Key):
+		case d.isNew && !here.IsSet(r.Key), d.replaces && !here.IsOverridden(r.Key):
 			taken = append(taken, r)
 		case r.Confines && (d.isNew || !saved.SameKey || r.Key == "network"): // else the owner has changed it since
 			return refusal(fmt.Sprintf("the content was restricted by %s = %s", r.Key, config.Format(r.Value())), r.Key, here)

@@ -234,6 +234,11 @@ func (c *Config) load(s Setting, path string, file map[string]any) error {
 // IsSet reports whether a flag, the environment or the file sets key.
 func (c *Config) IsSet(key string) bool { return c.origins[key] != "" }
 
+// IsOverridden reports whether a flag or the environment sets key.
+func (c *Config) IsOverridden(key string) bool {
+	return c.IsSet(key) && c.origins[key] != filepath.Join(c.repo, fileName)
+}
+
 // Origin returns the flag, variable or file that sets key, or "default".
 func (c *Config) Origin(key string) string { return cmp.Or(c.origins[key], "default") }
 
@@ -286,6 +291,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		Logger:         log,
 	}
 	o.FetchAttachments = c.FetchAttachments
+	o.Restrictions = c.overrides()
 	o.Denylists = c.Denylists
 	o.InternetBootstrap = c.InternetBootstrap
 

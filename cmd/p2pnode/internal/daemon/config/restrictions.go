@@ -19,8 +19,8 @@ type Restriction struct {
 }
 
 // LoadRestrictions reads the settings that can restrict access from the file of another repo, without the environment.
-// A mistake in any other setting does not matter.
-func LoadRestrictions(dir string) (*Config, error) {
+// A mistake in any other setting does not matter. The result of overrides in that repo's last run takes precedence.
+func LoadRestrictions(dir string, overrides map[string]string) (*Config, error) {
 	path := filepath.Join(dir, fileName)
 	c := Default()
 	keys := []string{"denylists"}
@@ -39,8 +39,26 @@ func LoadRestrictions(dir string) (*Config, error) {
 				return nil, invalid("", "read %s: %s: %v", path, s.Key, err)
 			}
 		}
+		if text, ok := overrides[key]; ok {
+			if err := s.parse(text); err != nil {
+				return nil, invalid("", "read the flags of the last run in %s: %s: %v", dir, key, err)
+			}
+		}
 	}
 	return c, nil
+}
+
+// overrides returns the settings that can restrict access and come from a flag or the environment, which no file of a
+// backup has. A default restricts nothing, and so must not hide a stricter value in the file.
+func (c *Config) overrides() map[string]string {
+	values := make(map[string]string)
+	for _, r := range c.restrictions(c) {
+		s, _ := c.Find(r.key) // a test checks the keys
+		if text := Format(s.Value()); c.IsOverridden(r.key) && text != Format(s.Default) {
+			values[r.key] = text
+		}
+	}
+	return values
 }
 
 // StricterThan returns the settings by which c restricts access and other does not. It leaves out psk_file and

@@ -51,7 +51,7 @@ func TestStricterThan(t *testing.T) {
 		if err := Save(dir, c.key, c.value); err != nil {
 			t.Fatal(err)
 		}
-		saved, err := LoadRestrictions(dir)
+		saved, err := LoadRestrictions(dir, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
