@@ -122,7 +122,7 @@ func Open(ctx context.Context, o Options) (_ *Node, err error) {
 	if err := n.openPins(ctx); err != nil {
 		return nil, err
 	}
-	if err := n.openShares(ctx); err != nil {
+	if err := n.openShares(ctx, o); err != nil {
 		return nil, err
 	}
 	if err := n.openDownloads(ctx); err != nil {

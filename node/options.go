@@ -29,6 +29,10 @@ type Options struct {
 	// nothing outlives Close.
 	Repo string
 
+	// Withdrawals is a folder outside Repo, which several nodes may share. The node lists its withdrawn tickets there too,
+	// so that an older copy of its repo does not revive them. Empty means none.
+	Withdrawals string
+
 	// RebuildIndex rebuilds the block store's index from its segments before opening it, which repairs disk.ErrIndex.
 	RebuildIndex bool
 

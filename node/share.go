@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -87,7 +88,7 @@ type Share struct {
 }
 
 // openShares opens the private blocks' labels and the tickets.
-func (n *Node) openShares(ctx context.Context) (err error) {
+func (n *Node) openShares(ctx context.Context, o Options) (err error) {
 	n.access, err = access.Open(ctx, access.Options{State: n.state, Collector: n.collector, Known: n.files.Known(), Copy: n.files.Copy,
 		IsLeaf: n.files.IsLeaf, Indexes: n.indexes, Changed: n.accessChanged})
 	if err != nil {
@@ -106,10 +107,16 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
+	var witness string
+	if o.Withdrawals != "" {
+		witness = filepath.Join(o.Withdrawals, n.id.String())
+	}
 	n.shares, err = share.Open(ctx, share.Options{
 		State:     n.state,
 		Indexes:   n.indexes,
 		ReadOnly:  n.readOnly,
+		Witness:   witness,
 		Protect:   n.access.Protect,
 		Changed:   n.shareChanged,
 		Ended:     n.receivers.Review,

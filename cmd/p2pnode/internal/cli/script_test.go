@@ -130,6 +130,9 @@ func startDaemon(ts *testscript.TestScript, _ bool, args []string) {
 	cmd := exec.CommandContext(ctx, program, all...)
 	cmd.Dir = ts.MkAbs(".")
 	cmd.Env = append(os.Environ(), "P2PNODE_MDNS=false")
+	for _, name := range []string{"HOME", "XDG_CACHE_HOME", "LocalAppData"} { // so that it has the commands' cache folder
+		cmd.Env = append(cmd.Env, name+"="+ts.Getenv(name))
+	}
 	cmd.Stdout, err = os.Create(ts.MkAbs(name + ".out"))
 	ts.Check(err)
 	stderr, err := cmd.StderrPipe()

@@ -40,11 +40,12 @@ var (
 	ErrSharesMax = fmt.Errorf("the limit of %d shares is reached: remove some with p2pnode shares rm", sharesMax)
 )
 
-// Options says how to open a Set. All fields are required.
+// Options says how to open a Set. All fields but Witness are required.
 type Options struct {
 	State    ds.Batching
 	Indexes  *derived.DB
 	ReadOnly bool
+	Witness  string // the path of that file; see witness.go
 	// Protect makes the stored blocks below a root private, before it gets a ticket that needs proof.
 	Protect func(ctx context.Context, root cid.Cid) error
 	// AcceptVersion checks that a new version is stored, and protects a private one, at the cost of its changes. It
@@ -86,6 +87,9 @@ func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	s.ledger, err = retain.OpenLedger[record](ctx, o.State, o.ReadOnly, recordPrefix, "/sharesummary")
 	if err != nil {
 		return nil, err
+	}
+	if err := s.hearWitness(ctx); err != nil {
+		return nil, fmt.Errorf("open shares: %w", err)
 	}
 	s.overdue, _, err = s.due(ctx)
 	if err == nil {

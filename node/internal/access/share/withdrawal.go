@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -103,6 +104,7 @@ func (s *Set) removeTickets(ctx context.Context, root cid.Cid, chosen func(Ticke
 	if _, err := s.addTombstones(ctx, ids); err != nil {
 		return before, after, err
 	}
+	s.tellWitness(slices.Collect(maps.Keys(ids)))
 	after = s.withValidTickets(before)
 	s.o.Changed(after)
 	s.o.Ended(root)

@@ -78,6 +78,7 @@ func OpenLocal(ctx context.Context, o node.Options) (*Backend, error) {
 			return nil, err
 		}
 		api.Profile = c.AddProfile()
+		o.Withdrawals = config.WithdrawalsFolder()
 	}
 	n, err := node.Open(ctx, o)
 	if err != nil {

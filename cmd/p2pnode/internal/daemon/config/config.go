@@ -254,6 +254,15 @@ func (c *Config) StorageBytes() int64 {
 	return n
 }
 
+// WithdrawalsFolder returns node.Options.Withdrawals for all repos of this user.
+func WithdrawalsFolder() string {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(cache, "p2pnode-withdrawals")
+}
+
 // NodeOptions returns the options of a node with the repo in dir. It reads PSKFile.
 func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error) {
 	if c.Internet && c.PSKFile != "" {
@@ -291,6 +300,7 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		Logger:         log,
 	}
 	o.FetchAttachments = c.FetchAttachments
+	o.Withdrawals = WithdrawalsFolder()
 	o.Restrictions = c.overrides()
 	o.Denylists = c.Denylists
 	o.InternetBootstrap = c.InternetBootstrap
