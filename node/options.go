@@ -29,6 +29,10 @@ type Options struct {
 	// nothing outlives Close.
 	Repo string
 
+	// Withdrawals is a folder outside Repo, which several nodes may share. The node lists its withdrawn tickets there too,
+	// so that an older copy of its repo does not revive them. Empty means none.
+	Withdrawals string
+
 	// RebuildIndex rebuilds the block store's index from its segments before opening it, which repairs disk.ErrIndex.
 	RebuildIndex bool
 
@@ -123,6 +127,11 @@ type Options struct {
 	// PSK is the pre-shared key (32 bytes) of a private network; it restricts
 	// the node to TCP and WebSocket, because QUIC cannot carry it.
 	PSK []byte
+
+	// Restrictions are the settings of config.toml that can restrict access, with the values that flags or the environment
+	// have given them for this run. They have no effect on the node. It records them when it goes online, so that its
+	// backups have them as SavedSettings.Restrictions.
+	Restrictions map[string]string
 
 	// Limits cap the bandwidth of blocks and of [Node.Dial]'s connections to and from peers outside the local network,
 	// including relayed traffic. The zero value is unlimited. SetLimits changes them.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -82,10 +83,12 @@ type Share struct {
 	Live    string  `json:"live,omitempty"`   // see ShareOptions
 	Series  string  `json:"series,omitempty"` // see ShareOptions
 	Version cid.Cid `json:"version,omitzero"` // its newest root
+	// Restored means that it was resumed after a restore, and its publisher has not recorded its exclusions since.
+	Restored bool `json:"restored,omitempty"`
 }
 
 // openShares opens the private blocks' labels and the tickets.
-func (n *Node) openShares(ctx context.Context) (err error) {
+func (n *Node) openShares(ctx context.Context, o Options) (err error) {
 	n.access, err = access.Open(ctx, access.Options{State: n.state, Collector: n.collector, Known: n.files.Known(), Copy: n.files.Copy,
 		IsLeaf: n.files.IsLeaf, Indexes: n.indexes, Changed: n.accessChanged})
 	if err != nil {
@@ -104,10 +107,16 @@ func (n *Node) openShares(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
+	var witness string
+	if o.Withdrawals != "" {
+		witness = filepath.Join(o.Withdrawals, n.id.String())
+	}
 	n.shares, err = share.Open(ctx, share.Options{
 		State:     n.state,
 		Indexes:   n.indexes,
 		ReadOnly:  n.readOnly,
+		Witness:   witness,
 		Protect:   n.access.Protect,
 		Changed:   n.shareChanged,
 		Ended:     n.receivers.Review,
@@ -195,7 +204,7 @@ func (n *Node) Shares(ctx context.Context) iter.Seq2[Share, error] {
 func shareOf(s share.Share) Share {
 	return Share{Cid: s.Cid, Name: s.Newest().Name, Size: s.Size, Folder: s.Folder, Created: s.Created,
 		Expires: s.Expires(), Public: s.Public(), Legacy: s.Legacy(), InPlace: s.InPlace, Paused: s.Paused(),
-		Live: string(s.Live.ID), Series: s.Live.Series, Version: s.Live.Head.Root}
+		Live: string(s.Live.ID), Series: s.Live.Series, Version: s.Live.Head.Root, Restored: s.Live.Restored}
 }
 
 // FindShare returns the share of a root, or ErrNotShared.

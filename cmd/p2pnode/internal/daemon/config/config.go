@@ -234,6 +234,11 @@ func (c *Config) load(s Setting, path string, file map[string]any) error {
 // IsSet reports whether a flag, the environment or the file sets key.
 func (c *Config) IsSet(key string) bool { return c.origins[key] != "" }
 
+// IsOverridden reports whether a flag or the environment sets key.
+func (c *Config) IsOverridden(key string) bool {
+	return c.IsSet(key) && c.origins[key] != filepath.Join(c.repo, fileName)
+}
+
 // Origin returns the flag, variable or file that sets key, or "default".
 func (c *Config) Origin(key string) string { return cmp.Or(c.origins[key], "default") }
 
@@ -247,6 +252,15 @@ func (c *Config) Level() (l slog.Level) {
 func (c *Config) StorageBytes() int64 {
 	n, _ := parseStorage(c.StorageMax) // checked when set
 	return n
+}
+
+// WithdrawalsFolder returns node.Options.Withdrawals for all repos of this user.
+func WithdrawalsFolder() string {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return ""
+	}
+	return filepath.Join(cache, "p2pnode-withdrawals")
 }
 
 // NodeOptions returns the options of a node with the repo in dir. It reads PSKFile.
@@ -286,6 +300,8 @@ func (c *Config) NodeOptions(dir string, log *slog.Logger) (node.Options, error)
 		Logger:         log,
 	}
 	o.FetchAttachments = c.FetchAttachments
+	o.Withdrawals = WithdrawalsFolder()
+	o.Restrictions = c.overrides()
 	o.Denylists = c.Denylists
 	o.InternetBootstrap = c.InternetBootstrap
 
