@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/p2pnode/p2pnode/internal/fsio/outfile"
 )
 
 // Nothing in a plain copy of a repo tells it from a repo that has moved, so its tickets are not paused. The witness is a
@@ -29,11 +31,23 @@ func (s *Set) tellWitness(ids []string) {
 	}
 }
 
+// readWitness returns the listed IDs. Like the repo, it forgets those before the last tombstonesMax.
+func readWitness(path string) []string {
+	text, _ := os.ReadFile(path) // there may be none, or it is another user's
+	ids := strings.Fields(string(text))
+	if len(ids) <= tombstonesMax {
+		return ids
+	}
+
+	ids = ids[len(ids)-tombstonesMax:]
+	_ = outfile.Write(path, []byte(strings.Join(ids, "\n")), outfile.Options{Mode: 0o600}) // the next start tries again
+	return ids
+}
+
 // hearWitness withdraws the listed tickets, unless the repo knows the last one, and so all. Their records are then due,
 // as after a crash during a withdrawal.
 func (s *Set) hearWitness(ctx context.Context) error {
-	text, _ := os.ReadFile(s.o.Witness) // there may be none, or it is another user's
-	ids := strings.Fields(string(text))
+	ids := readWitness(s.o.Witness)
 	if len(ids) == 0 {
 		return nil
 	}
