@@ -86,13 +86,17 @@ func (n *Node) reportBackupDecay() {
 	}
 }
 
-// distrustOutdated treats a backup, or a repo that was copied over another, as Restore does: its state cannot know of
-// later withdrawals and removals. A mixed one cannot know which of its blocks are private either.
+// distrustOutdated treats a backup, an older copy, or a repo that was copied over another, as Restore does: its state cannot
+// know of later withdrawals and removals. A mixed one cannot know which of its blocks are private either.
 func (n *Node) distrustOutdated(ctx context.Context) error {
 	if n.folder == nil {
 		return nil
 	}
-	if !n.folder.Mixed() && !n.folder.WasBackup() && !repo.IsBackup(n.dir) {
+	missed, err := n.shares.MissedWithdrawal(ctx)
+	if err != nil {
+		return fmt.Errorf("check whether the repo is an older copy: %w", err)
+	}
+	if missed == "" && !n.folder.Mixed() && !n.folder.WasBackup() && !repo.IsBackup(n.dir) {
 		return nil
 	}
 
@@ -103,11 +107,14 @@ func (n *Node) distrustOutdated(ctx context.Context) error {
 		}
 	}
 	paused, err := n.shares.PauseAll(ctx, save)
+	if err == nil && save && missed != "" {
+		err = n.shares.NoteHeard(ctx, missed)
+	}
 	if err != nil {
 		return fmt.Errorf("pause the tickets of a backup or copy: %w", err)
 	}
 	if paused > 0 && !n.readOnly { // those commands would turn a backup that is only read into a repo
-		n.log.Warn("this repo stems from a backup or was copied over another, so its tickets are paused; end the withdrawn ones with "+
+		n.log.Warn("this repo stems from a backup or an older copy, so its tickets are paused; end the withdrawn ones with "+
 			"p2pnode shares rm, and then run p2pnode shares resume --all", "shares", paused)
 	}
 

@@ -29,8 +29,8 @@ type Options struct {
 	// nothing outlives Close.
 	Repo string
 
-	// Withdrawals is a folder outside Repo, which several nodes may share. The node lists its withdrawn tickets there too,
-	// so that an older copy of its repo does not revive them. Empty means none.
+	// Withdrawals is a folder outside Repo, which several nodes may share. The node notes its last withdrawal of a ticket
+	// there, so that an older copy of its repo knows itself as one, and pauses its tickets as a backup does. Empty means none.
 	Withdrawals string
 
 	// RebuildIndex rebuilds the block store's index from its segments before opening it, which repairs disk.ErrIndex.

@@ -108,21 +108,21 @@ func (n *Node) openShares(ctx context.Context, o Options) (err error) {
 		return err
 	}
 
-	var witness string
+	var lastWithdrawal string
 	if o.Withdrawals != "" {
-		witness = filepath.Join(o.Withdrawals, n.id.String())
+		lastWithdrawal = filepath.Join(o.Withdrawals, n.id.String())
 	}
 	n.shares, err = share.Open(ctx, share.Options{
-		State:     n.state,
-		Indexes:   n.indexes,
-		ReadOnly:  n.readOnly,
-		Witness:   witness,
-		Protect:   n.access.Protect,
-		Changed:   n.shareChanged,
-		Ended:     n.receivers.Review,
-		Unprovide: func(ctx context.Context, keys ...cid.Cid) error { return n.provider.Unprovide(ctx, keys...) },
-		Remove:    n.removeShared,
-		Logger:    n.log,
+		State:          n.state,
+		Indexes:        n.indexes,
+		ReadOnly:       n.readOnly,
+		LastWithdrawal: lastWithdrawal,
+		Protect:        n.access.Protect,
+		Changed:        n.shareChanged,
+		Ended:          n.receivers.Review,
+		Unprovide:      func(ctx context.Context, keys ...cid.Cid) error { return n.provider.Unprovide(ctx, keys...) },
+		Remove:         n.removeShared,
+		Logger:         n.log,
 
 		AcceptVersion: n.acceptVersion,
 	})

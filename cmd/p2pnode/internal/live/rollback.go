@@ -55,13 +55,13 @@ func (p *Publisher) recallCopies(s *ignore.Standing) error {
 }
 
 // checkRestored refuses to continue a restored share whose later exclusions this machine cannot know. No scan can tell a
-// file that was excluded since from one that is just new. The copy in the repo proves nothing: it may have come with it.
+// file that was excluded since from one that is just new.
 func (p *Publisher) checkRestored(s *ignore.Standing) error {
-	hasLastingCopy := slices.ContainsFunc(p.o.CopyFolders, func(dir string) bool {
+	hasCopy := slices.ContainsFunc(p.o.CopyFolders, func(dir string) bool {
 		_, err := os.Stat(p.copyIn(dir))
-		return err == nil && dir != p.o.Repo
+		return err == nil
 	})
-	if !p.share.Restored || hasLastingCopy {
+	if !p.share.Restored || hasCopy {
 		return nil
 	}
 	return &control.Error{Code: control.CodeAuth,

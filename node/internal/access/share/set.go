@@ -40,12 +40,13 @@ var (
 	ErrSharesMax = fmt.Errorf("the limit of %d shares is reached: remove some with p2pnode shares rm", sharesMax)
 )
 
-// Options says how to open a Set. All fields but Witness are required.
+// Options says how to open a Set. All fields but LastWithdrawal are required.
 type Options struct {
 	State    ds.Batching
 	Indexes  *derived.DB
 	ReadOnly bool
-	Witness  string // the path of that file; see witness.go
+	// LastWithdrawal is the path of a file outside the repo; see last_withdrawal.go.
+	LastWithdrawal string
 	// Protect makes the stored blocks below a root private, before it gets a ticket that needs proof.
 	Protect func(ctx context.Context, root cid.Cid) error
 	// AcceptVersion checks that a new version is stored, and protects a private one, at the cost of its changes. It
@@ -87,9 +88,6 @@ func Open(ctx context.Context, o Options) (_ *Set, err error) {
 	s.ledger, err = retain.OpenLedger[record](ctx, o.State, o.ReadOnly, recordPrefix, "/sharesummary")
 	if err != nil {
 		return nil, err
-	}
-	if err := s.hearWitness(ctx); err != nil {
-		return nil, fmt.Errorf("open shares: %w", err)
 	}
 	s.overdue, _, err = s.due(ctx)
 	if err == nil {

@@ -1,11 +1,7 @@
 package share
 
 import (
-	"os"
-	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	ds "github.com/ipfs/go-datastore"
@@ -23,20 +19,5 @@ func TestOldestTombstonesGoFirst(t *testing.T) {
 	left := must.Get(stones.trim(t.Context(), map[string]int64{"0": 0}))
 	if left != tombstonesMax || !stones.has("0") || stones.has("1") || stones.has("2") || !stones.has("3") {
 		t.Errorf("%d are left, and not the spared one with the latest", left)
-	}
-}
-
-func TestWitnessKeepsTheLatestWithdrawals(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "witness")
-	var ids []string
-	for i := range tombstonesMax + 2 {
-		ids = append(ids, strconv.Itoa(i))
-	}
-	(&Set{o: Options{Witness: path}}).tellWitness(ids)
-
-	read := readWitness(path)
-	left := strings.Fields(string(must.Get(os.ReadFile(path))))
-	if !slices.Equal(read, ids[2:]) || !slices.Equal(left, read) {
-		t.Errorf("%d are read and %d are left, want the last %d", len(read), len(left), tombstonesMax)
 	}
 }

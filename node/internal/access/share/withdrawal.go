@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -104,7 +103,10 @@ func (s *Set) removeTickets(ctx context.Context, root cid.Cid, chosen func(Ticke
 	if _, err := s.addTombstones(ctx, ids); err != nil {
 		return before, after, err
 	}
-	s.tellWitness(slices.Collect(maps.Keys(ids)))
+	for id := range ids {
+		s.noteLastWithdrawal(id) // any one will do, since their tombstones were written together
+		break
+	}
 	after = s.withValidTickets(before)
 	s.o.Changed(after)
 	s.o.Ended(root)
