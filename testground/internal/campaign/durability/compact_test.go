@@ -25,8 +25,12 @@ func TestKillCompact(t *testing.T) {
 		t.Fatal(err)
 	}
 	command := process.Command{Path: self, Env: []string{docRepo + "=" + repo}}
+
+	// On a busy disk a cycle has only a few edits, which a compaction does not shorten.
+	const editsMin = 100
 	var edits, forgotten int64
-	for cycle := range count {
+	cycle := 0
+	for ; cycle < count || edits < editsMin; cycle++ {
 		acked, err := editAndKill(t.Context(), command, strikeAfter(rnd))
 		if err != nil {
 			t.Fatalf("cycle %d: %v", cycle, err)
@@ -40,7 +44,7 @@ func TestKillCompact(t *testing.T) {
 			forgotten = n - int64(length)
 		}
 	}
-	t.Logf("%d kills, %d edits, of which about %d are forgotten", count, edits, forgotten)
+	t.Logf("%d kills, %d edits, of which about %d are forgotten", cycle, edits, forgotten)
 	if forgotten < edits/2 {
 		t.Errorf("of %d edits %d are forgotten", edits, forgotten)
 	}

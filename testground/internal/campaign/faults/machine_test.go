@@ -76,6 +76,16 @@ func (m machine) save(name string) snapshot {
 	return s
 }
 
+// savePlace is save for a place, to which a follower's kept files belong although they lie beside it.
+func (m machine) savePlace(place string) snapshot {
+	m.Helper()
+	s := m.save(place)
+	for _, beside := range must.Get(fs.Glob(os.DirFS(m.Dir), "."+place+".p2pnode-*/kept")) {
+		s = append(s, m.save(beside)...)
+	}
+	return s
+}
+
 // readSparse reads a file up to its final hole. The ballast and the databases' logs have megabytes of those.
 func readSparse(path string) ([]byte, error) {
 	f, err := os.Open(path)

@@ -56,7 +56,7 @@ func rehearse(m machine, op operation, aged snapshot) *script {
 	observeAll := func() facts {
 		all := make(facts)
 		for _, place := range op.places {
-			found, err := m.observe(place, m.save(place), s.before)
+			found, err := m.observe(place, m.savePlace(place), s.before)
 			must.Succeed(m.T, err)
 			maps.Copy(all, found)
 		}
@@ -193,7 +193,7 @@ func (t *trial) awaitAcknowledgement() {
 
 // inspect judges a place after the command has ended.
 func (t *trial) inspect(place string) {
-	files := t.save(place)
+	files := t.savePlace(place)
 	sum := files.digest()
 	if _, seen := t.observed[sum]; !seen {
 		found, err := t.observe(place, files, t.before)
