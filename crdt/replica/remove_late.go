@@ -59,7 +59,7 @@ func (w *Workspace) LateWork(ctx context.Context) (list []LateWork, err error) {
 // need not load them.
 func (d *Doc) isUndisputed() bool {
 	p, ok := d.asPrivate()
-	return ok && p.mesh.IsUndisputed()
+	return ok && !d.stored.IsWriting() && p.mesh.IsUndisputed()
 }
 
 // reportLateWork tells a manager by the log that a change has brought late work.

@@ -111,6 +111,40 @@ func testLateWork(t *testing.T, o *office, role commit.Role, kind string) {
 	o.cem.reads(doc, "good ")
 }
 
+// Readers see a change while it is written. The list of late work must not lag behind them.
+func TestLateWorkIsListedAsSoonAsItIsRead(t *testing.T) {
+	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
+		disk := &gated{Batching: o.ann.store}
+		o.ann.stop()
+		o.ann.store = disk
+		o.ann.run(1, replica.Options{})
+		o.workApart("acme/plan")
+		o.ann.dismiss(o.bob, nil)
+		settle()
+
+		// Ann's writes pass one by one, up to that of the late work.
+		gate := make(chan struct{})
+		defer close(gate)
+		o.cem.SetOnline(true)
+		for writes := range 20 {
+			disk.gate.Store(&gate)
+			if writes > 0 {
+				gate <- struct{}{}
+			}
+			settle()
+			if view(t, o.ann.open("acme/plan"))["text"] == "Bob's good chapter" {
+				break
+			}
+		}
+
+		o.ann.reads("acme/plan", "Bob's good chapter")
+		o.ann.hasLateWork("plan:1 ")
+		if late := must.Get(o.ann.open("acme/plan").LateWork(o.ctx)); len(late) != 1 {
+			t.Errorf("the document lists %v, want Bob's work", late)
+		}
+	})
+}
+
 func TestWorkspaceRemovalWithACutDiscardsLateWorkEverywhere(t *testing.T) {
 	inOffice(t, commit.Write, commit.Write, func(t *testing.T, o *office) {
 		o.ann.add("spoilt")
@@ -155,6 +189,7 @@ func TestKeeperBringsTheWorkThatItHadConfirmed(t *testing.T) {
 		keeper.SetOnline(true)
 		settle()
 		o.ann.reads("acme/plan", "confirmed")
+		o.ann.reads("acme/plan", "Bob's good chapter")
 		o.ann.hasLateWork("plan:1 ")
 	})
 }

@@ -31,7 +31,7 @@ func (w *Workspace) LateWork(ctx context.Context) (list []LateWork, _ error) {
 		return nil, err
 	}
 	for _, d := range w.Present(ctx, l) {
-		if d.settled.Load() != nil && !d.hasRepeats.Load() {
+		if !d.stored.IsWriting() && d.settled.Load() != nil && !d.hasRepeats.Load() {
 			continue
 		}
 		late, err := stored.Query(ctx, d.stored, func(s *stored.State) []crdt.LateWork { return s.Core.LateWork() })

@@ -45,6 +45,7 @@ type Doc struct {
 
 	used      atomic.Uint64 // the set's clock at the last use
 	size      atomic.Int64  // estimated bytes in memory
+	writing   atomic.Bool   // memory may be ahead of the disk and the hooks
 	turn      lock.Mutex    // held to change or load the document; taken before mu
 	begun     notify.Latch  // set once its first commit is here
 	gone      notify.Latch  // set when the document is forgotten

@@ -29,6 +29,9 @@ func Flush(*Change) error { return nil }
 // After an error the state is reloaded from disk when it is next needed, and the returned change shows how far the call
 // got.
 func (d *Doc) writeInTurn(ctx context.Context, op Operation) (*Change, error) {
+	d.writing.Store(true)
+	defer d.writing.Store(false)
+
 	c := new(Change)
 	crash, err := callback.Recover(func() error {
 		crashed, err := d.prepare(ctx, firstTry, c, op)
@@ -47,6 +50,10 @@ func (d *Doc) writeInTurn(ctx context.Context, op Operation) (*Change, error) {
 	}
 	return c, err
 }
+
+// IsWriting reports whether readers may see a change that [Hooks.NoteLog] has yet to hear of. Ask it before trusting
+// what that hook has recorded.
+func (d *Doc) IsWriting() bool { return d.writing.Load() }
 
 // Write is writeInTurn for a caller that does not hold the turn.
 func (d *Doc) Write(ctx context.Context, op Operation) error {
