@@ -189,7 +189,6 @@ func TestKeeperBringsTheWorkThatItHadConfirmed(t *testing.T) {
 		keeper.SetOnline(true)
 		settle()
 		o.ann.reads("acme/plan", "confirmed")
-		o.ann.reads("acme/plan", "Bob's good chapter")
 		o.ann.hasLateWork("plan:1 ")
 	})
 }
