@@ -8,7 +8,7 @@ import (
 
 // release is the newest version in CHANGELOG.md. It names builds to which Go gives no version:
 // those of go run, of -buildvcs=false, and of a source archive.
-const release = "0.6.0"
+const release = "0.7.0"
 
 // Build identifies a build.
 type Build struct {
