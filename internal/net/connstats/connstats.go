@@ -26,6 +26,9 @@ type Stats struct {
 	// Received. Only Linux's TCP reports it.
 	Segments int64
 
+	// Acknowledged is what the peer's kernel has confirmed. Only Linux's TCP reports it.
+	Acknowledged int64
+
 	// Timeouts is how many retransmissions in a row have gone unanswered. Only Linux's TCP reports it.
 	Timeouts int
 }

@@ -16,6 +16,6 @@ func tcpStats(fd uintptr) (Stats, error) {
 		RTT: time.Duration(info.Rtt) * time.Microsecond, Window: int64(info.Snd_cwnd) * segment,
 		MinRTT: time.Duration(info.Min_rtt) * time.Microsecond, Jitter: time.Duration(info.Rttvar) * time.Microsecond,
 		Sent: int64(info.Bytes_acked), Lost: int64(info.Bytes_retrans), Received: int64(info.Bytes_received),
-		Segments: int64(info.Data_segs_in), Timeouts: int(info.Retransmits),
+		Segments: int64(info.Data_segs_in), Acknowledged: int64(info.Bytes_acked), Timeouts: int(info.Retransmits),
 	}, nil
 }

@@ -195,6 +195,7 @@ func (j *judge) read(c network.Conn) silence.Conn {
 		ID: c.ID(), Opened: stat.Opened, Heard: path.Heard,
 		Delay: path.Timeout(0), MinRTT: path.MinRTT,
 		Moved:    running != nil && path.MovedSince(running.before),
+		Reached:  running != nil && path.AcknowledgedSince(running.before),
 		Pinged:   c.As(new(netpath.Meter)),
 		Relayed:  maddr.IsRelayed(c.RemoteMultiaddr()),
 		Relaying: running != nil && slices.ContainsFunc(c.GetStreams(), isCircuit),

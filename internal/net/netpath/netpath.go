@@ -103,6 +103,14 @@ func (e Estimate) MovedSince(before Estimate) bool {
 	return slices.ContainsFunc(e.conns, func(now reading) bool { return now.movedSince(before.readingOf(now.conn)) })
 }
 
+// AcknowledgedSince reports whether the peer's kernel has confirmed any bytes since an earlier estimate. That shows a
+// working path, but not a working peer. It is always false for other transports than Linux's TCP.
+func (e Estimate) AcknowledgedSince(before Estimate) bool {
+	return slices.ContainsFunc(e.conns, func(now reading) bool {
+		return now.stats.Acknowledged > before.readingOf(now.conn).stats.Acknowledged
+	})
+}
+
 // readingOf returns zero counters for a connection that is newer than the estimate.
 func (e Estimate) readingOf(c network.Conn) reading {
 	for _, r := range e.conns {

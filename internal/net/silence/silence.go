@@ -4,7 +4,7 @@
 // A connection is probed for one of five reasons, which differ only in how long the answer may take:
 //
 //	reason                                      after silence of   the answer may take
-//	a caller waits for the peer (Expect)        QuietTime          probeTime
+//	a caller waits for the peer (Expect)        QuietTime          probeTime, or patientTime if it has reached the peer
 //	a caller checks that it is there (Ask)      QuietTime          patientTime before a test of the path
 //	the peer answers on a newer connection      none               replacedTime
 //	the muxer's ping has had no answer          idleTime           patientTime
@@ -48,7 +48,8 @@ const (
 	Away State = iota
 	// Probed means that the peer is silent, and has yet to answer a probe. Its streams are intact, so their answers
 	// still come if the line does. The state ends in Moving or Away; after [Expect] that takes 4 s and 4 round trips, or 20
-	// round trips if that is more, and up to 10 s longer while another download fills this host's line.
+	// round trips if that is more. It takes 6 s longer if the peer's kernel acknowledges the probe, and up to 10 s longer
+	// while another download fills this host's line.
 	Probed
 	// Quiet means that the peer is connected, silent for QuietTime or more, and not probed. It may be idle or gone.
 	Quiet
@@ -65,6 +66,7 @@ type Conn struct {
 	Opened, Heard time.Time     // Heard is when bytes last arrived, if known
 	Delay, MinRTT time.Duration // what the path adds to an answer's time, and its round trip without queues
 	Moved         bool          // the transport has carried data since the running probe began
+	Reached       bool          // the peer's kernel has acknowledged bytes since then
 	Pinged        bool          // its muxer pings, and leaves the verdict to this machine
 	Relayed       bool          // it runs through a relay
 	Relaying      bool          // it carries relayed connections, behind which a probe may queue
@@ -244,6 +246,13 @@ func (m *Machine) review(l *link) {
 	// Only acknowledgements lengthen a round trip, so the path works, and the answer waits in the same growing queue.
 	if l.Delay > l.delay {
 		l.deadline, l.delay = l.deadline.Add(l.Delay-l.delay), l.Delay
+	}
+
+	// The path works, so the answer probably waits behind a packet that the peer's full queue keeps dropping. A new
+	// connection would enter the same queue, and lose all that has arrived after that packet.
+	isAwaited := !l.routine && !l.fresh && l.rival == nil
+	if l.Reached && isAwaited {
+		l.deadline = latest(l.deadline, l.sent.Add(patientTime+l.delay))
 	}
 
 	switch {

@@ -84,6 +84,7 @@ func TestVerdicts(t *testing.T) {
 		{"nobody waits", plain, func(*script) {}, ""},
 		{"a wait for a moving peer", plain, func(s *script) { s.until(1).tell(Expect, "") }, ""},
 		{"a wait", plain, expect, "10s probe a, 14s dead a"},
+		{"a wait behind the peer's full queue", Conn{ID: "a", Reached: true}, expect, "10s probe a, 20s dead a"},
 		{"a wait on a full line", Conn{ID: "a", Delay: 8 * time.Second}, expect, "10s probe a, 22s dead a"},
 		{"a wait on a long line", Conn{ID: "a", MinRTT: time.Second}, expect, "10s probe a, 30s dead a"},
 		{"a queue that fills meanwhile", plain, func(s *script) { expect(s); s.conns[0].Delay = 8 * time.Second }, "10s probe a, 22s dead a"},
@@ -105,6 +106,7 @@ func TestVerdicts(t *testing.T) {
 		{"a wait in its outage", plain, func(s *script) { s.pathDown = true; hold(s); expect(s) }, "5s probe a, 10s probe a, 14s dead a"},
 
 		{"a newer connection", plain, replace(Conn{ID: "b"}), "10s probe b, 10s probe a, 11s dead a"},
+		{"a newer one, past a proxy", Conn{ID: "a", Reached: true}, replace(Conn{ID: "b"}), "10s probe b, 10s probe a, 11s dead a"},
 		{"both have dialled", plain, func(s *script) { s.open(Conn{ID: "b"}); s.tell(Answered, "b") }, "0s probe b, 0s probe a, 4s dead a"},
 		{"a test of the path", plain, func(s *script) { s.until(10).open(Conn{ID: "b"}); s.tell(Refused, "b") }, "10s probe b"},
 		{"a punched hole", Conn{ID: "a", Relayed: true}, replace(Conn{ID: "b"}), ""},

@@ -29,6 +29,7 @@ func (k socket) Stats() (connstats.Stats, bool) {
 	s.hear(time.Now())
 	stats := s.stats
 	stats.Window, stats.Received = int64(s.window.size*packetSize), s.c.received
+	stats.Acknowledged = stats.Sent
 	return stats, s.c.ended == nil
 }
 
