@@ -104,7 +104,12 @@ func (t *Transport) CanDial(addr ma.Multiaddr) bool {
 	return err == nil
 }
 
+// endpoint refuses a DNS name, for which manet would ask the machine's real resolver.
 func endpoint(addr ma.Multiaddr) (netip.AddrPort, error) {
+	if !manet.IsThinWaist(addr) {
+		return netip.AddrPort{}, fmt.Errorf("%s: not an IP address", addr)
+	}
+
 	first, err := manet.ToNetAddr(addr)
 	if err != nil {
 		return netip.AddrPort{}, err
