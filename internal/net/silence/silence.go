@@ -48,7 +48,7 @@ const (
 	Away State = iota
 	// Probed means that the peer is silent, and has yet to answer a probe. Its streams are intact, so their answers
 	// still come if the line does. The state ends in Moving or Away; after [Expect] that takes 4 s and 4 round trips, or 20
-	// round trips if that is more. It takes 6 s longer if the peer's kernel acknowledges the probe, and up to 10 s longer
+	// round trips if that is more. The 4 s become 10 once the connection is [Conn.Reached]. It takes up to 10 s longer
 	// while another download fills this host's line.
 	Probed
 	// Quiet means that the peer is connected, silent for QuietTime or more, and not probed. It may be idle or gone.
